@@ -1,8 +1,8 @@
 package actors
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/logmesh/logmesh/codec"
@@ -67,8 +67,8 @@ func (r *raftActor) mayRestrict() (a codec.Answer) {
 		return a
 	}
 	for _, m := range config.Members {
-		version := r.network.Version(m.Peer)
-		known := version == 0 && (r.speaks[m.RaftID] || r.state.Known(state.Version5, m.RaftID))
+		version := r.lastVersion(m)
+		known := version == 0 && r.state.Known(state.Version5, m.RaftID)
 		if m.Peer != r.self && version < codec.RestrictedVersion && !known {
 			old = append(old, m.Peer)
 		}
@@ -93,28 +93,42 @@ func (r *raftActor) mayRestrict() (a codec.Answer) {
 // versionsEvery is the time between two looks of noteVersions.
 const versionsEvery = 10 * time.Second
 
-// noteVersions remembers which members speak codec.RestrictedVersion. If one of them is away, the leader notes it in a row: a later
-// leader may never have met the member, and the group may be restricted meanwhile.
+// lastVersion returns the version of the protocol on the newest bond with a member, or 0 if there was none.
+func (r *raftActor) lastVersion(m codec.Member) uint64 {
+	return cmp.Or(r.network.Version(m.Peer), r.versions[m.RaftID])
+}
+
+// noteVersions remembers the members' versions of the protocol. If a member that speaks codec.RestrictedVersion is away, the
+// leader notes that in a row: a later leader may never have met the member, and the group may be restricted meanwhile. The
+// leader deletes the row of a member that has gone back to an older program.
 func (r *raftActor) noteVersions() {
 	now, config := r.sched.Now(), r.core.Configuration()
 	if config.Restricted || r.noting || now.Before(r.versionsAt) {
 		return
 	}
 	r.versionsAt = now.Add(versionsEvery)
-	speaks := map[codec.RaftID]bool{}
-	var away []codec.RaftID
+	versions := map[codec.RaftID]uint64{}
+	var away, older []codec.RaftID
 	for _, m := range config.Members {
-		version := r.network.Version(m.Peer)
-		if speaks[m.RaftID] = version >= codec.RestrictedVersion || version == 0 && r.speaks[m.RaftID]; version == 0 && speaks[m.RaftID] {
+		version := r.lastVersion(m)
+		switch versions[m.RaftID] = version; {
+		case version == 0 || !r.appliedEarlier():
+		case version < codec.RestrictedVersion:
+			if r.state.Known(state.Version5, m.RaftID) {
+				older = append(older, m.RaftID)
+			}
+		case r.network.Version(m.Peer) == 0 && !r.state.Known(state.Version5, m.RaftID):
 			away = append(away, m.RaftID)
 		}
 	}
-	r.speaks = speaks
-	away = slices.DeleteFunc(away, func(id codec.RaftID) bool { return r.state.Known(state.Version5, id) })
-	if len(away) > 0 && r.appliedEarlier() {
+	r.versions = versions
+	if len(away)+len(older) > 0 {
 		r.write(func(tx *state.Tx) {
 			for _, id := range away {
 				tx.Note(state.Version5, id)
+			}
+			for _, id := range older {
+				tx.Forget(state.Version5, id)
 			}
 		})
 	}

@@ -99,19 +99,19 @@ type raftActor struct {
 	progressAt     time.Time
 	leader         codec.PeerID // the last argument of onLeader
 	reports        map[codec.RaftID]report
-	known          codec.Configuration   // the last one that the network got
-	leading        codec.Term            // the leadership that replay knows; 0: none
-	leadsAfter     codec.Index           // the first entry of this leadership
-	noting         bool                  // a note is being written
-	abandonNote    func()                // ends noting; nil: there was no note
-	ephemeralAt    time.Time             // when noteEphemeral reads the row again
-	versionsAt     time.Time             // when noteVersions looks again
-	speaks         map[codec.RaftID]bool // see noteVersions
-	wasMember      bool                  // Raft's configuration has listed this node since it was opened
-	removed        bool                  // this node was removed
-	removedByLog   bool                  // its log says that it was removed; it votes until another voter knows that
-	lost           *status.NoQuorum      // nil: a majority of the voters is reachable
-	stated         codec.Configuration   // see members
+	known          codec.Configuration     // the last one that the network got
+	leading        codec.Term              // the leadership that replay knows; 0: none
+	leadsAfter     codec.Index             // the first entry of this leadership
+	noting         bool                    // a note is being written
+	abandonNote    func()                  // ends noting; nil: there was no note
+	ephemeralAt    time.Time               // when noteEphemeral reads the row again
+	versionsAt     time.Time               // when noteVersions looks again
+	versions       map[codec.RaftID]uint64 // see lastVersion
+	wasMember      bool                    // Raft's configuration has listed this node since it was opened
+	removed        bool                    // this node was removed
+	removedByLog   bool                    // its log says that it was removed; it votes until another voter knows that
+	lost           *status.NoQuorum        // nil: a majority of the voters is reachable
+	stated         codec.Configuration     // see members
 	rate           commitRate
 	yieldedAt      time.Time // see yield; zero: never
 	stateAt        time.Time // see lookForState; zero: never
@@ -189,7 +189,7 @@ func (r *raftActor) open() error {
 		return fmt.Errorf("open Raft: %w", err)
 	}
 	r.core, r.rate, r.disks = core, commitRate{}, disks{room: map[codec.PeerID]bool{}}
-	r.driver = consensus.NewDriver(core, r.ledger, r)
+	r.driver, r.versions = consensus.NewDriver(core, r.ledger, r), map[codec.RaftID]uint64{}
 	m, _ := core.Configuration().Member(r.ledger.RaftID())
 	r.settled = m.Role == codec.RoleVoter
 	r.Readable(max(r.ledger.HardState().Commit, r.ledger.HeadCursor().Index))
@@ -260,6 +260,7 @@ func (r *raftActor) bond(peer codec.PeerID, up bool) {
 	for _, m := range r.core.Configuration().Members {
 		if m.Peer == peer { // under more than one id for a moment, when it came back without its directory
 			r.core.Bond(m.RaftID, up)
+			r.versions[m.RaftID] = r.lastVersion(m)
 			if up && r.leading != 0 { // a node that has just started needs the group's time before it may lead
 				r.progressAt = time.Time{}
 			}
