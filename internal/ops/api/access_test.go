@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
 )
 
 const testToken = "0123456789abcdef0123456789abcdef"
@@ -122,7 +123,7 @@ func TestProfiles(t *testing.T) {
 func TestUnixSocket(t *testing.T) {
 	for _, name := range []string{"api.sock", "@ name", filepath.Join(strings.Repeat("long ", 20), strings.Repeat("x", 200))} {
 		t.Run(name[:5], func(t *testing.T) {
-			if runtime.GOOS != "linux" && len(name) > maxSocketPath {
+			if runtime.GOOS != "linux" && len(name) > transport.MaxSocketPath {
 				t.Skip("only Linux has another path for it")
 			}
 			testUnixSocket(t, filepath.Join(t.TempDir(), name))
@@ -133,7 +134,7 @@ func TestUnixSocket(t *testing.T) {
 func testUnixSocket(t *testing.T, path string) {
 	require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
 	t.Chdir(filepath.Dir(path))
-	l, err := ListenUnix(filepath.Base(path))
+	l, err := transport.ListenUnix(filepath.Base(path))
 	require.NoError(t, err)
 	info, err := os.Stat(path)
 	require.NoError(t, err)
@@ -142,35 +143,37 @@ func testUnixSocket(t *testing.T, path string) {
 	require.NoError(t, err)
 	require.Len(t, left, 1)
 
-	s := NewServer(Node{Status: func() logmesh.Status { return logmesh.Status{Group: "g"} }}, UnixPrefix+path)
+	s := NewServer(Node{Status: func() logmesh.Status { return logmesh.Status{Group: "g"} }}, transport.UnixPrefix+path)
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(l) }()
 	t.Chdir("/")
 	require.Equal(t, path, l.Addr().String())
-	c, err := NewClient(UnixPrefix + path)
+	c, err := NewClient(transport.UnixPrefix + path)
 	require.NoError(t, err)
 	defer c.Close()
 	st, err := c.Status(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, "g", st.Group)
-	_, err = ListenUnix(path)
+	_, err = transport.ListenUnix(path)
 	require.ErrorContains(t, err, "in use")
 	c.Close()
 	require.NoError(t, s.Close(context.Background()))
 	require.NoError(t, <-done)
 	require.NoFileExists(t, path)
 
-	stale, err := ListenUnix(path)
+	stale, err := transport.ListenUnix(path)
 	require.NoError(t, err)
-	require.NoError(t, stale.(*unixListener).Listener.Close()) // as if the process were killed
+	require.NoError(t, os.Link(path, path+"~"))
+	require.NoError(t, stale.Close())
+	require.NoError(t, os.Rename(path+"~", path)) // as if the process were killed
 	require.FileExists(t, path)
-	l, err = ListenUnix(path)
+	l, err = transport.ListenUnix(path)
 	require.NoError(t, err)
 	require.NoError(t, l.Close())
 
 	file := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(file, []byte("mine"), 0o600))
-	_, err = ListenUnix(file)
+	_, err = transport.ListenUnix(file)
 	require.ErrorContains(t, err, "no socket")
 	require.FileExists(t, file)
 }

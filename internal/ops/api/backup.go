@@ -49,7 +49,7 @@ func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 	}
 	defer in.Close() //nolint:errcheck // it is only read
 	if _, err = io.Copy(w, in); errors.Is(err, io.ErrUnexpectedEOF) {
-		err = fail(CodeUnreachable, "its log says why", "the node at %s has broken off the backup", c.addr)
+		err = fail(CodeUnreachable, "its log says why", "the node at %s has broken off the backup", c.addr.Name)
 	}
 	return err
 }

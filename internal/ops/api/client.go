@@ -19,6 +19,7 @@ import (
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
 )
 
 // NodeFileName is the name of a NodeFile in a data directory.
@@ -54,14 +55,10 @@ func ReadNodeFile(dir string) (f NodeFile, err error) {
 // maxConnections limits the connections of a client, and so its requests in flight.
 const maxConnections = 64
 
-// maxAnswer limits the size of an answer. The largest is a page of the largest items.
-const maxAnswer = 64 << 20
-
 // Client is a client of one node's API. Its errors are *Error. It is safe for
 // concurrent use.
 type Client struct {
-	addr     string // host:port, unix:PATH or the URL of a proxy
-	base     string // URL before the paths of the API
+	addr     transport.Address
 	token    string // empty: none
 	instance string // the instance that the node must prove; empty: none
 	whenGone string // see WhenGone
@@ -74,38 +71,19 @@ func (c *Client) WhenGone(hint string) { c.whenGone = hint }
 // NewClient returns a client for the API at addr: host:port, unix:PATH, or a URL under
 // which a proxy serves the API. It does not connect.
 func NewClient(addr string) (*Client, error) {
-	host := strings.TrimSuffix(strings.TrimPrefix(addr, "http://"), "/")
-	c := &Client{addr: addr}
-	if path, ok := strings.CutPrefix(addr, UnixPrefix); ok && path != "" {
-		c.base = "http://localhost"
-	} else if _, port, err := net.SplitHostPort(host); err == nil && port != "" && !strings.ContainsAny(host, "/?#@ ") {
-		c.addr, c.base = host, "http://"+host
-	} else if u, err := url.Parse(addr); err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" && u.User == nil && !strings.ContainsAny(addr, "?# ") {
-		c.base = strings.TrimSuffix(addr, "/")
-	} else {
-		return nil, fail(CodeBadRequest, "an API address is host:port, as in 127.0.0.1:6171, unix:PATH, or the URL of a proxy, as in https://ops.example/logmesh", "bad address %q", addr)
+	to, ok := transport.Parse(addr)
+	if !ok {
+		return nil, fail(CodeBadRequest, transport.AddressForms, "bad address %q", addr)
 	}
-	transport := &http.Transport{ // no proxy: the node is on this machine, or its port is forwarded
-		DialContext:         c.dial,
-		MaxIdleConnsPerHost: maxConnections,
-		MaxConnsPerHost:     maxConnections,
-		DisableCompression:  true,
-		IdleConnTimeout:     idleTimeout / 2, // earlier than the server
-	}
-	c.http = &http.Client{
-		Transport:     transport,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
+	c := &Client{addr: to}
+	// There is no proxy: the node is on this machine, or its port is forwarded.
+	c.http = transport.NewClient(&http.Transport{DialContext: c.dial, MaxIdleConnsPerHost: maxConnections, MaxConnsPerHost: maxConnections})
 	return c, nil
 }
 
 // dial connects to the node and verifies its instance.
 func (c *Client) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	dial := (&net.Dialer{Timeout: 5 * time.Second}).DialContext
-	if path, ok := strings.CutPrefix(c.addr, UnixPrefix); ok {
-		dial = func(ctx context.Context, _, _ string) (net.Conn, error) { return dialUnix(ctx, path) }
-	}
-	conn, err := dial(ctx, network, addr)
+	conn, err := c.addr.Dial(ctx, network, addr)
 	if err != nil || c.instance == "" {
 		return conn, err
 	}
@@ -128,7 +106,7 @@ func (c *Client) ownToken() string {
 }
 
 // Addr returns the address of the API.
-func (c *Client) Addr() string { return c.addr }
+func (c *Client) Addr() string { return c.addr.Name }
 
 // Close drops idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
@@ -147,7 +125,7 @@ func (c *Client) SetServeRate(ctx context.Context, bytesPerSec int64) error {
 
 // Get reads a key. A missing key is not an error.
 func (c *Client) Get(ctx context.Context, key string, read Read) (Value, error) {
-	a, err := c.do(ctx, request{path: keyPath(key), query: url.Values{"read": {string(read)}}}, nil)
+	a, err := c.do(ctx, request{path: transport.KeyPath(key), query: url.Values{"read": {string(read)}}}, nil)
 	if errors.Is(err, &Error{Code: CodeNotFound}) && a.index != 0 {
 		return Value{Index: a.index}, nil
 	}
@@ -159,7 +137,7 @@ func (c *Client) Get(ctx context.Context, key string, read Read) (Value, error) 
 
 // Put writes a value.
 func (c *Client) Put(ctx context.Context, key string, value []byte) (Written, error) {
-	return call[Written](ctx, c, request{method: http.MethodPut, path: keyPath(key), body: value})
+	return call[Written](ctx, c, request{method: http.MethodPut, path: transport.KeyPath(key), body: value})
 }
 
 // PutAll writes values in one transaction.
@@ -169,12 +147,12 @@ func (c *Client) PutAll(ctx context.Context, items []Item) (Written, error) {
 
 // Delete removes a key.
 func (c *Client) Delete(ctx context.Context, key string) (Written, error) {
-	return call[Written](ctx, c, request{method: http.MethodDelete, path: keyPath(key)})
+	return call[Written](ctx, c, request{method: http.MethodDelete, path: transport.KeyPath(key)})
 }
 
 // Swap is a compare-and-swap.
 func (c *Client) Swap(ctx context.Context, key string, s Swap) (Written, error) {
-	r := request{method: http.MethodPut, path: keyPath(key), body: s.New, header: http.Header{}}
+	r := request{method: http.MethodPut, path: transport.KeyPath(key), body: s.New, header: http.Header{}}
 	if s.New == nil {
 		r.method = http.MethodDelete
 	}
@@ -199,16 +177,6 @@ func (c *Client) Scan(ctx context.Context, q ScanQuery) (Page, error) {
 		v.Set("keys_only", "true")
 	}
 	return call[Page](ctx, c, request{path: "/v1/kv", query: v})
-}
-
-// keyPath escapes a key so that no client, proxy or server changes it. It escapes
-// slashes, and keys that consist of dots.
-func keyPath(key string) string {
-	escaped := url.PathEscape(key)
-	if key == "." || key == ".." {
-		escaped = strings.ReplaceAll(key, ".", "%2E")
-	}
-	return kvPath + escaped
 }
 
 type request struct {
@@ -248,20 +216,20 @@ func (c *Client) do(ctx context.Context, r request, out any) (answer, error) {
 		return answer{}, c.broken(r, err)
 	}
 	defer resp.Body.Close() //nolint:errcheck // the body is only read
-	index, _ := strconv.ParseUint(resp.Header.Get(indexHeader), 10, 64)
+	index, _ := strconv.ParseUint(resp.Header.Get(transport.IndexHeader), 10, 64)
 	a := answer{index: codec.Index(index)}
-	if a.body, err = io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1)); err != nil {
+	if a.body, err = io.ReadAll(io.LimitReader(resp.Body, transport.MaxAnswer+1)); err != nil {
 		return a, c.broken(r, err)
 	}
-	if len(a.body) > maxAnswer {
-		return a, fail(CodeTooLarge, "ask for fewer at once", "the answer has more than %d bytes", maxAnswer)
+	if len(a.body) > transport.MaxAnswer {
+		return a, fail(CodeTooLarge, "ask for fewer at once", "the answer has more than %d bytes", transport.MaxAnswer)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return a, c.failed(resp.StatusCode, a.body)
 	}
 	if out != nil {
 		if err := json.Unmarshal(a.body, out); err != nil {
-			return a, fail(CodeInternal, "is it a logmesh node of this version?", "%s answered nonsense: %v", c.addr, err)
+			return a, fail(CodeInternal, "is it a logmesh node of this version?", "%s answered nonsense: %v", c.addr.Name, err)
 		}
 	}
 	return a, nil
@@ -275,7 +243,7 @@ func (c *Client) build(ctx context.Context, r request) (*http.Request, error) {
 	if left, ok := timeLeft(ctx); ok {
 		query.Set("timeout", left.String())
 	}
-	req, err := http.NewRequestWithContext(ctx, r.method, c.base+r.path+"?"+query.Encode(), bytes.NewReader(r.body))
+	req, err := http.NewRequestWithContext(ctx, r.method, c.addr.Base+r.path+"?"+query.Encode(), bytes.NewReader(r.body))
 	if err != nil {
 		return nil, fail(CodeBadRequest, "", "%v", err)
 	}
@@ -311,7 +279,7 @@ func (c *Client) broken(r request, err error) error {
 	case errors.As(err, &coded):
 		return coded
 	case errors.As(err, &op) && op.Op == "dial":
-		return fail(CodeUnreachable, cmp.Or(c.whenGone, "start one with `logmesh run`, or name it with --node ADDR or --data DIR"), "no node answers at %s: %v", c.addr, op.Err)
+		return fail(CodeUnreachable, cmp.Or(c.whenGone, "start one with `logmesh run`, or name it with --node ADDR or --data DIR"), "no node answers at %s: %v", c.addr.Name, op.Err)
 	case r.method != "":
 		return asError(&logmesh.UnknownOutcomeError{Cause: errors.New(cause(err))})
 	case errors.Is(err, context.DeadlineExceeded):
@@ -321,7 +289,7 @@ func (c *Client) broken(r request, err error) error {
 	if strings.Contains(why, "/multistream/") {
 		hint, why = "take the address of its API, which `logmesh run` prints", "this is its port for peers"
 	}
-	return fail(CodeUnreachable, hint, "the node at %s did not answer: %s", c.addr, why)
+	return fail(CodeUnreachable, hint, "the node at %s did not answer: %s", c.addr.Name, why)
 }
 
 // cause returns the part of a transport's error that is useful for people.
@@ -342,7 +310,7 @@ func cause(err error) string {
 func (c *Client) failed(status int, body []byte) error {
 	e := new(Error)
 	if json.Unmarshal(body, e) != nil || e.Code == "" {
-		return fail(CodeInternal, "is it the API of a logmesh node?", "%s", fmt.Sprintf("%s answered %d %s", c.addr, status, http.StatusText(status)))
+		return fail(CodeInternal, "is it the API of a logmesh node?", "%s", fmt.Sprintf("%s answered %d %s", c.addr.Name, status, http.StatusText(status)))
 	}
 	return e
 }

@@ -108,9 +108,9 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[Event, erro
 			r.query = url.Values{"after": {after}}
 		}
 		for sent, err := range c.stream(ctx, r) {
-			e := Event{Cursor: sent.id}
+			e := Event{Cursor: sent.ID}
 			if err == nil {
-				err = c.parse(sent.data, &e.Event)
+				err = c.parse(sent.Data, &e.Event)
 			}
 			if !yield(e, err) || err != nil {
 				return

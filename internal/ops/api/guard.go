@@ -19,6 +19,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
 )
 
 // guard refuses requests that a browser sends for a foreign web page. The API on
@@ -40,7 +42,7 @@ type guard struct {
 
 func newGuard(node Node, bound string) guard {
 	return guard{
-		bound: hostOnly(bound), anyHost: node.Token != "" || node.AskToken || strings.HasPrefix(bound, UnixPrefix),
+		bound: hostOnly(bound), anyHost: node.Token != "" || node.AskToken || strings.HasPrefix(bound, transport.UnixPrefix),
 		hosts: node.Hosts, origins: node.Origins,
 	}
 }
@@ -114,7 +116,7 @@ func (g guard) allowed(host string) bool {
 const (
 	corsMethods = "GET, HEAD, PUT, POST, DELETE"
 	corsHeaders = "Authorization, Content-Type, " + requestHeader + ", If-Match, If-None-Match, Last-Event-ID"
-	corsExposed = "Allow, ETag, " + indexHeader + ", Retry-After, WWW-Authenticate"
+	corsExposed = "Allow, ETag, " + transport.IndexHeader + ", Retry-After, WWW-Authenticate"
 	corsSeconds = "600" // for which a browser need not ask again
 )
 
@@ -244,7 +246,7 @@ func (c *Client) Expect(instance string) { c.instance = instance }
 // instance.
 func (c *Client) prove(conn net.Conn) error {
 	_ = conn.SetDeadline(time.Now().Add(defaultTimeout))
-	r, err := http.NewRequest(http.MethodHead, c.base+"/livez", http.NoBody)
+	r, err := http.NewRequest(http.MethodHead, c.addr.Base+"/livez", http.NoBody)
 	if err != nil {
 		return err
 	}
@@ -262,7 +264,7 @@ func (c *Client) prove(conn net.Conn) error {
 	}
 	if err != nil || !hmac.Equal([]byte(resp.Header.Get(proofHeader)), []byte(proofOf(c.instance, challenge))) {
 		return fail(CodeUnreachable, "start the node again with `logmesh run`, or name another with --node ADDR",
-			"the node is not running: another process answers at its address %s", c.addr)
+			"the node is not running: another process answers at its address %s", c.addr.Name)
 	}
 	return conn.SetDeadline(time.Time{})
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/internal/ops/api"
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
 )
 
 // A client sends neither a write nor the token to a process that does not prove to be
@@ -62,7 +63,7 @@ func TestAnotherProcessHasThePort(t *testing.T) {
 // Each connection is verified, not only the first one, over TCP and over a Unix socket.
 func TestRunIsProved(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "api.sock")
-	unix, err := api.ListenUnix(path)
+	unix, err := transport.ListenUnix(path)
 	require.NoError(t, err)
 	tcp, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

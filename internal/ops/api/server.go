@@ -16,6 +16,7 @@ import (
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/internal/engine/openfiles"
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
 	"github.com/logmesh/logmesh/machine"
 	"github.com/logmesh/logmesh/mesh"
 	"github.com/logmesh/logmesh/status"
@@ -64,7 +65,6 @@ const (
 	defaultTimeout = 30 * time.Second
 	maxTimeout     = 10 * time.Minute
 	bodyTimeout    = time.Minute        // limit for reading a request, and for sending an answer
-	idleTimeout    = 2 * time.Minute    // limit between two requests
 	maxHeader      = 32 << 10           // bytes; an escaped key of 1 KiB needs 3 KiB
 	maxActive      = 2 * maxConnections // limit of the requests in work, and so of the values in memory
 )
@@ -105,7 +105,7 @@ func NewServer(node Node, bound string) *Server {
 		Handler:           s,
 		ReadHeaderTimeout: 10 * time.Second,
 		ReadTimeout:       bodyTimeout,
-		IdleTimeout:       idleTimeout,
+		IdleTimeout:       transport.IdleTimeout,
 		MaxHeaderBytes:    maxHeader,
 		ConnContext:       withConn,
 		ConnState:         follow,

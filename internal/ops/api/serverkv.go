@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
-)
 
-const indexHeader = "Logmesh-Index"
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
+)
 
 // serveKey handles requests for one key.
 func (s *Server) serveKey(w http.ResponseWriter, r *http.Request, body []byte) error {
@@ -63,7 +63,7 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request, key string) error {
 	if err != nil {
 		return err
 	}
-	w.Header().Set(indexHeader, strconv.FormatUint(uint64(v.Index), 10))
+	w.Header().Set(transport.IndexHeader, strconv.FormatUint(uint64(v.Index), 10))
 	if !v.Found {
 		return fail(CodeNotFound, "", "no value under %q", key)
 	}

@@ -1,9 +1,7 @@
 package api
 
 import (
-	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,12 +13,13 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
 )
 
 const (
-	maxWatchers = 64               // limit of the streams
-	takeTime    = 5 * time.Second  // a watcher that does not read for this long is disconnected
-	aliveEvery  = 15 * time.Second // interval of the signs of life
+	maxWatchers = 64              // limit of the streams
+	takeTime    = 5 * time.Second // a watcher that does not read for this long is disconnected
 )
 
 // stream sends server-sent events (HTML standard, section 9.2). If the client does not
@@ -53,7 +52,7 @@ func (s *Server) openAmong(tokens chan struct{}, w http.ResponseWriter, r *http.
 	ctx, cancel := context.WithCancel(r.Context())
 	stop := context.AfterFunc(s.ending, cancel)
 	st = &stream{w: w, rc: http.NewResponseController(w), ctx: ctx, takeTime: s.takeTime, revoked: func() bool { return s.revoked(r) }}
-	st.silence = time.AfterFunc(aliveEvery, func() {
+	st.silence = time.AfterFunc(transport.AliveEvery, func() {
 		if st.comment() != nil {
 			cancel()
 		}
@@ -128,7 +127,7 @@ var errRevoked = errors.New("the token has ended")
 // flush sends the content of buf. mu is held.
 func (st *stream) flush() error {
 	defer st.buf.Reset()
-	st.silence.Reset(aliveEvery)
+	st.silence.Reset(transport.AliveEvery)
 	_ = st.rc.SetWriteDeadline(time.Now().Add(st.takeTime)) // also for the end of the answer
 	if st.revoked() {
 		return errRevoked
@@ -200,9 +199,6 @@ const (
 	maxEvery = 10 * time.Second
 )
 
-// maxEvent limits the size of an event in bytes.
-const maxEvent = 8 << 20
-
 // Live yields pictures of the node. Their maps have at most the given number of cells.
 // The first one comes at once, and the next when something has changed. every is the
 // minimum interval, rounded up to 250 ms. The sequence ends with an error: that of ctx,
@@ -218,15 +214,15 @@ func decodeEvents[T any](ctx context.Context, c *Client, r request) iter.Seq2[T,
 			var content T
 			switch {
 			case err != nil:
-			case sent.name == "end":
+			case sent.Name == "end":
 				return
-			case sent.name == "error":
+			case sent.Name == "error":
 				e := &Error{}
-				if err = c.parse(sent.data, e); err == nil {
+				if err = c.parse(sent.Data, e); err == nil {
 					err = e
 				}
 			default:
-				err = c.parse(sent.data, &content)
+				err = c.parse(sent.Data, &content)
 			}
 			if !yield(content, err) || err != nil {
 				return
@@ -235,31 +231,23 @@ func decodeEvents[T any](ctx context.Context, c *Client, r request) iter.Seq2[T,
 	}
 }
 
-// sent is an event as it was received.
-type sent struct {
-	id, name string
-	data     []byte
-}
-
 // stream yields the events of a stream, and finally the reason for its end.
-func (c *Client) stream(ctx context.Context, r request) iter.Seq2[sent, error] {
-	return func(yield func(sent, error) bool) {
+func (c *Client) stream(ctx context.Context, r request) iter.Seq2[transport.Event, error] {
+	return func(yield func(transport.Event, error) bool) {
 		in, err := c.open(ctx, r, "text/event-stream")
 		if err != nil {
-			yield(sent{}, err)
+			yield(transport.Event{}, err)
 			return
 		}
 		defer in.Close() //nolint:errcheck // it is only read
-		lines := bufio.NewScanner(in)
-		lines.Buffer(nil, maxEvent)
-		for {
-			e, err := readEvent(lines)
+		for events := transport.NewEventReader(in, ""); ; {
+			e, err := events.Next()
 			switch {
 			case err == nil:
 			case ctx.Err() != nil:
 				err = ctx.Err()
 			case errors.Is(err, io.EOF):
-				err = fail(CodeUnreachable, "ask again", "the node at %s ended the stream", c.addr)
+				err = fail(CodeUnreachable, "ask again", "the node at %s ended the stream", c.addr.Name)
 			default:
 				err = c.broken(r, err)
 			}
@@ -285,37 +273,13 @@ func (c *Client) open(ctx context.Context, r request, kind string) (io.ReadClose
 		return resp.Body, nil
 	}
 	defer resp.Body.Close() //nolint:errcheck // it is only read
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, transport.MaxAnswer))
 	return nil, c.failed(resp.StatusCode, body)
-}
-
-// readEvent reads lines up to an empty one. It ignores comments.
-func readEvent(lines *bufio.Scanner) (e sent, err error) {
-	for lines.Scan() {
-		field, value, _ := bytes.Cut(lines.Bytes(), []byte(":"))
-		value = bytes.TrimPrefix(value, []byte(" "))
-		switch string(field) {
-		case "id":
-			e.id = string(value)
-		case "event":
-			e.name = string(value)
-		case "data":
-			e.data = append(e.data, value...)
-		case "":
-			if e.name != "" && len(lines.Bytes()) == 0 {
-				return e, nil
-			}
-		}
-		if len(e.data) > maxEvent {
-			return e, bufio.ErrTooLong
-		}
-	}
-	return e, cmp.Or(lines.Err(), io.EOF)
 }
 
 func (c *Client) parse(data []byte, out any) error {
 	if err := json.Unmarshal(data, out); err != nil {
-		return fail(CodeInternal, "is it a logmesh node of this version?", "%s told nonsense: %v", c.addr, err)
+		return fail(CodeInternal, "is it a logmesh node of this version?", "%s told nonsense: %v", c.addr.Name, err)
 	}
 	return nil
 }

@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
 	"github.com/logmesh/logmesh/internal/testing/longtest"
 	"github.com/logmesh/logmesh/mesh"
 	"github.com/logmesh/logmesh/mesh/meshtest"
@@ -182,7 +183,7 @@ func TestSilentStreamsHaveComments(t *testing.T) {
 		node := new(meshtest.Network).Node(mesh.Peer{ID: "a"})
 		s := NewServer(Node{Network: node, Events: &journal{}}, "127.0.0.1:1")
 		for _, path := range []string{"/v1/events", "/v1/mesh/tail?stream=s"} {
-			ctx, cancel := context.WithTimeout(t.Context(), 3*aliveEvery+time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), 3*transport.AliveEvery+time.Second)
 			r, w := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1:1"+path, http.NoBody), httptest.NewRecorder()
 			s.ServeHTTP(w, r)
 			cancel()

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
 )
 
 // knownTokens knows lmtok_ and the name of a right.
@@ -75,7 +76,7 @@ func TestStreamEndsWithItsToken(t *testing.T) {
 		for _, happens := range []int{0, 1} { // events after the end of the token
 			tokens, events := &revocable{}, &journal{}
 			s := NewServer(Node{Access: tokens, AskToken: true, Events: events}, "127.0.0.1:1")
-			ctx, cancel := context.WithTimeout(t.Context(), 3*aliveEvery)
+			ctx, cancel := context.WithTimeout(t.Context(), 3*transport.AliveEvery)
 			r, w := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1:1/v1/events", http.NoBody), httptest.NewRecorder()
 			bearer("lmtok_read")(r)
 			ended := make(chan struct{})
@@ -93,7 +94,7 @@ func TestStreamEndsWithItsToken(t *testing.T) {
 			began := time.Now()
 			<-ended
 			cancel()
-			require.LessOrEqual(t, time.Since(began), aliveEvery)
+			require.LessOrEqual(t, time.Since(began), transport.AliveEvery)
 			require.Equal(t, sent, w.Body.String())
 			s.end()
 		}

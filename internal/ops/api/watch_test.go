@@ -19,6 +19,7 @@ import (
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/collections"
 	"github.com/logmesh/logmesh/internal/engine/state"
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
 	"github.com/logmesh/logmesh/internal/ops/kv"
 	"github.com/logmesh/logmesh/internal/ops/tables"
 	"github.com/logmesh/logmesh/machine"
@@ -290,7 +291,7 @@ func TestTicket(t *testing.T) {
 		require.Equal(t, http.StatusUnauthorized, again.code)
 		again.stop()
 		tokens.gone.Store(true)
-		time.Sleep(aliveEvery + 1)
+		time.Sleep(transport.AliveEvery + 1)
 		synctest.Wait()
 		require.Empty(t, s.readers, "the stream has ended")
 		f.stop()

@@ -22,6 +22,7 @@ import (
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/text"
 	"github.com/logmesh/logmesh/internal/ops/api"
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
 	"github.com/logmesh/logmesh/internal/ops/config"
 	"github.com/logmesh/logmesh/p2p"
 )
@@ -319,7 +320,7 @@ func checkAPI(addr string) error {
 	if err := text.Slip(addr); err != nil {
 		return err
 	}
-	if path, ok := strings.CutPrefix(addr, api.UnixPrefix); ok && path != "" {
+	if path, ok := strings.CutPrefix(addr, transport.UnixPrefix); ok && path != "" {
 		return nil
 	}
 	_, port, err := net.SplitHostPort(addr)

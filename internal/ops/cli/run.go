@@ -22,6 +22,7 @@ import (
 	"github.com/logmesh/logmesh/internal/engine/database"
 	"github.com/logmesh/logmesh/internal/engine/errno"
 	"github.com/logmesh/logmesh/internal/ops/api"
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
 	"github.com/logmesh/logmesh/internal/ops/kv"
 	"github.com/logmesh/logmesh/internal/ops/logging"
 	"github.com/logmesh/logmesh/internal/ops/metrics"
@@ -239,14 +240,14 @@ func (a *app) stop(node *logmesh.Node) error {
 // apiAddress returns the address of a listener in the form of --node.
 func apiAddress(l net.Listener) string {
 	if l.Addr().Network() == "unix" {
-		return api.UnixPrefix + l.Addr().String()
+		return transport.UnixPrefix + l.Addr().String()
 	}
 	return l.Addr().String()
 }
 
 func (a *app) listenAPI(p plan) (net.Listener, error) {
-	if path, ok := strings.CutPrefix(p.flags.http, api.UnixPrefix); ok {
-		l, err := api.ListenUnix(path)
+	if path, ok := strings.CutPrefix(p.flags.http, transport.UnixPrefix); ok {
+		l, err := transport.ListenUnix(path)
 		if err != nil {
 			return nil, hinted(err, "name another address with --http")
 		}
@@ -302,7 +303,7 @@ func (a *app) announce(dir *dataDir, p plan, node *logmesh.Node, group *logmesh.
 
 // shownAPI is an API's address for people.
 func shownAPI(addr string) string {
-	if strings.HasPrefix(addr, api.UnixPrefix) {
+	if strings.HasPrefix(addr, transport.UnixPrefix) {
 		return addr
 	}
 	return "http://" + addr

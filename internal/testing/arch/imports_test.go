@@ -56,6 +56,7 @@ var layers = []layer{
 		"codec", "status", "machine", "mesh", "internal/engine/access", "internal/engine/state", "internal/engine/groupdir", "internal/engine/ledger", "internal/engine/consensus", "actors", "p2p",
 		"internal/ops/alerts", "internal/ops/tables", "internal/testing/seam", "internal/ops/metrics", "internal/ops/secret", "internal/engine/text", "internal/engine/database", "internal/engine/datadir",
 	}},
+	{"internal/ops/api/transport", nil},
 	{"internal/ops/api/...", []string{"codec", "status", "internal/engine/access", "internal/engine/value", "machine/...", "mesh", "internal/ops/kv", "internal/ops/tables", ".", "internal/engine/openfiles", "internal/ops/secret", "internal/engine/text", "internal/ops/api/..."}},
 	{"internal/ops/web/webtest", nil},
 	{"internal/ops/web", []string{"docs", "codec", ".", "internal/ops/api"}}, // its tests make pictures; the page is files alone

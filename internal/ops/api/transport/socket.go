@@ -1,4 +1,4 @@
-package api
+package transport
 
 import (
 	"context"
@@ -16,9 +16,9 @@ import (
 // UnixPrefix is the prefix of a Unix socket's address.
 const UnixPrefix = "unix:"
 
-// maxSocketPath is the length that a socket's path has in every system's addresses. See
+// MaxSocketPath is the length that a socket's path has in every system's addresses. See
 // shortPath for longer ones.
-const maxSocketPath = 100
+const MaxSocketPath = 100
 
 // dialUnix connects to a Unix socket.
 func dialUnix(ctx context.Context, path string) (net.Conn, error) {

@@ -1,13 +1,13 @@
 //go:build !linux
 
-package api
+package transport
 
 import "fmt"
 
 // shortPath returns an error for a path that does not fit into a socket's address.
 func shortPath(path string) (short string, done func(), err error) {
-	if len(path) > maxSocketPath {
-		return "", nil, fmt.Errorf("the path has %d bytes, and at most %d are possible", len(path), maxSocketPath)
+	if len(path) > MaxSocketPath {
+		return "", nil, fmt.Errorf("the path has %d bytes, and at most %d are possible", len(path), MaxSocketPath)
 	}
 	return path, func() {}, nil
 }

@@ -1,4 +1,4 @@
-package api
+package transport
 
 import (
 	"fmt"
@@ -9,7 +9,7 @@ import (
 // shortPath returns another path of a file that fits into a socket's address. It is valid until
 // done.
 func shortPath(path string) (short string, done func(), err error) {
-	if len(path) <= maxSocketPath {
+	if len(path) <= MaxSocketPath {
 		return path, func() {}, nil
 	}
 	fd, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
