@@ -14,7 +14,7 @@ type Share struct {
 const (
 	databaseLeast, databaseMost = 74, 256
 	peersLeast, peersMost       = 16, 1024
-	apiLeast, apiMost           = 16, 512
+	apiLeast, apiMost           = 16, 2048
 )
 
 // Mine is the division for this process.

@@ -7,7 +7,7 @@ import (
 )
 
 func TestDivide(t *testing.T) {
-	require.Equal(t, Share{Database: 256, Peers: 1024, API: 512}, Divide(1<<63))
+	require.Equal(t, Share{Database: 256, Peers: 1024, API: 2048}, Divide(1<<63))
 	require.Equal(t, Share{Database: 128, Peers: 384, API: 256}, Divide(1024))
 	for limit := range uint64(5000) {
 		s := Divide(limit)

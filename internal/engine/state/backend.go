@@ -57,12 +57,12 @@ func (t *Tx) Local() *Machines { return t.local }
 
 // KeysAfter returns the keys from <= key < to that entries after an index have written, in order. Some may have been written
 // after the transaction began. It returns false if the node does not remember all such entries, or one has cleared a part
-// of the range. It works only for transactions of a Backend.
-func (t *Tx) KeysAfter(index codec.Index, from, to string) (keys []string, known bool) {
+// of the range. It returns the lowest keys if there are more than limit. It works only for transactions of a Backend.
+func (t *Tx) KeysAfter(index codec.Index, from, to string, limit int) (keys []string, known bool) {
 	t.state.mu.Lock()
 	recent := t.state.recent
 	t.state.mu.Unlock()
-	return recent.keysAfter(index, span{from, to})
+	return recent.keysAfter(index, span{from, to}, limit)
 }
 
 // Reads returns what the transaction has read.

@@ -82,25 +82,35 @@ func (r *recent) since(version uint64) ([]change, bool) {
 	return r.list[n:], true
 }
 
-// keysAfter returns the keys in a span that entries after an index have written, in order. It returns false if an entry is
+// keysAfter returns the lowest keys in a span that entries after an index have written, in order. It returns false if an entry is
 // forgotten, or has cleared a part of the span.
-func (r *recent) keysAfter(index codec.Index, area span) (keys []string, known bool) {
+func (r *recent) keysAfter(index codec.Index, area span, limit int) (keys []string, known bool) {
 	if index < r.from {
 		return nil, false
 	}
 	n, _ := slices.BinarySearchFunc(r.list, index+1, func(c change, i codec.Index) int { return cmp.Compare(c.index, i) })
+	trim := func() {
+		slices.Sort(keys)
+		if keys = slices.Compact(keys); len(keys) > limit {
+			keys, area.to = keys[:limit], keys[limit]
+		}
+	}
+	whole := area
 	for _, c := range r.list[n:] {
-		if slices.ContainsFunc(c.clears, area.overlaps) {
+		if slices.ContainsFunc(c.clears, whole.overlaps) {
 			return nil, false
 		}
 		for _, key := range c.keys {
 			if area.has(key) {
 				keys = append(keys, key)
 			}
+			if len(keys) > 2*limit {
+				trim()
+			}
 		}
 	}
-	slices.Sort(keys)
-	return slices.Compact(keys), true
+	trim()
+	return keys, true
 }
 
 // changed reports whether something in reads may have changed after one version and before another.

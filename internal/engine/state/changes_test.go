@@ -18,7 +18,7 @@ func TestKeysAfter(t *testing.T) {
 	add(13, keptChanges/2, "a", "b")
 	check := func(after codec.Index, want ...string) {
 		t.Helper()
-		keys, known := r.keysAfter(after, span{"a", "c"})
+		keys, known := r.keysAfter(after, span{"a", "c"}, 10)
 		require.Equal(t, want != nil, known)
 		require.Equal(t, want, keys)
 	}

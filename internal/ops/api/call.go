@@ -8,6 +8,7 @@ import (
 
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/value"
+	"github.com/logmesh/logmesh/internal/ops/kv"
 	"github.com/logmesh/logmesh/machine"
 )
 
@@ -25,6 +26,9 @@ func (s *Server) call(w http.ResponseWriter, r *http.Request, body []byte) error
 	if err != nil {
 		return err
 	}
+	if strings.HasPrefix(name, "collections.") { // their arguments can name any rows, also those of tokens
+		return fail(CodeDenied, "define a procedure of your own that uses the collection", "the procedures of locks and queues are for members only")
+	}
 	var of, to reflect.Type
 	if err := host.ViewLocal(r.Context(), func(v machine.View) error {
 		of, to = machine.Types(v, name)
@@ -39,8 +43,12 @@ func (s *Server) call(w http.ResponseWriter, r *http.Request, body []byte) error
 		body = []byte("null")
 	}
 	argument, err := value.FormOf(of).CBOR(body)
+	decoded := reflect.New(of).Interface()
 	if err == nil {
-		err = value.Decode(argument, reflect.New(of).Interface())
+		err = value.Decode(argument, decoded)
+	}
+	if pair, ok := decoded.(*kv.Pair); ok && err == nil {
+		err = CheckKey(pair.Key)
 	}
 	if err != nil {
 		return fail(CodeBadRequest, "", "the body is no argument of %s: %v", name, err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/collections"
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/machine"
@@ -83,6 +84,11 @@ func TestCall(t *testing.T) {
 		{"bank.transfer", "", `{"from":"ada"}`, 400, `there is no field \"from\", only [\"Amount\" \"From\" \"To\"]`},
 		{"bank.transfer", "", `{"Amount":-1}`, 400, `the body is no argument of bank.transfer`},
 		{"bank.transfer", "", `{`, 400, `no JSON`},
+		{"bank.transfer", "", `{"Amount":` + strings.Repeat("9", 1<<20) + `}`, 400, `at most 1000 digits`},
+		{"bank.transfer", "", strings.Repeat("[", 300) + strings.Repeat("]", 300), 400, `nested more than 200 deep`},
+		{"bank.transfer", "", `{"$time":"9999-12-31T23:59:59-05:00"}`, 400, `the time`},
+		{"collections.lock.take", "", `{}`, 403, `for members only`},
+		{"logmesh.put", "", `{}`, 400, `the key is empty`},
 		{"bank.nothing", "", `{}`, 422, `{"code":"type_unknown"`},
 	} {
 		status, got := post(t, h, "/v1/call/"+c.path, c.id, c.body)
@@ -127,6 +133,7 @@ func TestTransaction(t *testing.T) {
 			{"", `{"if":[{"key":"c","unchanged_since":4}],"delete":["a"]}`, no, "a=2 c=3 "},
 			{"", `{"if":[{"key":"c","unchanged_since":5},{"key":"a","unchanged_since":4}],"delete":["b"]}`, ok, "a=2 c=3 "},
 			{"", `{"if":[{"key":"a","unchanged_since":3}],"delete":["b"]}`, no, "a=2 c=3 "},
+			{"", `{"if":[{"key":"a","unchanged_since":99999}],"delete":["a"]}`, no, "a=2 c=3 "},
 			{"x", `{"if":[{"key":"c","exists":true}],"delete":["c"]}`, ok, "a=2 "},
 			{"x", `{"if":[{"key":"c","exists":true}],"delete":["c"]}`, ok, "a=2 "},
 			{"y", `{"if":[{"key":"c","exists":true}],"delete":["a"]}`, no, "a=2 "},
@@ -152,4 +159,39 @@ func TestTransaction(t *testing.T) {
 		status, _ := post(t, h, "/v1/transaction", "x", `{"if":[{"key":"c","exists":true}],"delete":["c"]}`)
 		require.Equal(t, no, status, "an answer is kept for an hour")
 	})
+}
+
+func TestSelections(t *testing.T) {
+	type place struct {
+		Town  string
+		Floor int
+	}
+	m := machine.New("m")
+	homes := collections.NewMap[string, place](m, "homes")
+	collections.NewIndex(homes, "place", func(_ string, p place) place { return p })
+	files := collections.NewQueue[[]byte](m, "files")
+	h := machinetest.New(m)
+	require.NoError(t, h.Update(t.Context(), func(tx *machine.Tx) error {
+		homes.Set(tx, "", place{"Oslo", 1})
+		homes.Set(tx, "ada", place{"Oslo", 2})
+		files.Submit(tx, []byte{1}, tx.Now())
+		return nil
+	}))
+	s := api.NewServer(api.Node{Tables: &gatedHost{h, &gate{logmesh.ErrNoLeader}}}, "127.0.0.1:1")
+	for query, want := range map[string]string{
+		"homes&key=":                      `"key":"","value":{"Town":"Oslo","Floor":1}}],"more":false`,
+		`homes&index=place&by=["Oslo",1]`: `"key":"","value":{"Town":"Oslo","Floor":1}}],"more":false`,
+		`homes&index=place&by=["Oslo",3]`: `"rows":[]`,
+		"homes&by=x":                      "go together",
+		"homes&index=place&by=x&key=ada":  "in one way",
+		"homes&from=a&key=ada":            "in one way",
+		"homes&min_index=1":               `"key":"ada"`,
+		"homes&min_index=1000":            "no_leader", // the node lacks it, so it asks the leader
+		"homes&min_index=x":               "is no index",
+		"files":                           `Z","Tries":0,"Value":"AQ=="}`,
+	} {
+		w := httptest.NewRecorder()
+		s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://127.0.0.1:1/v1/table?read=local&machine=m&table="+query, http.NoBody))
+		require.Contains(t, w.Body.String(), want, query)
+	}
 }

@@ -33,7 +33,7 @@
 // Every failure is JSON {"code":…,"error":…,"hint":…} with one of the codes of errors.go.
 // A browser that opens the page gets it as text.
 //
-// Up to 512 clients can be connected, and fewer if the process may open few files. If more
+// Up to 2,048 clients can be connected, and fewer if the process has few files or little memory. If more
 // connect, the one that has delayed the node for longest is disconnected. It may be idle,
 // or slow to send a request or to read an answer. A body must arrive within 10 s
 // for each 64 KiB.

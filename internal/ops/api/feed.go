@@ -3,9 +3,12 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/ops/tables"
@@ -20,7 +23,7 @@ type feeds struct {
 
 // feed reads and encodes the changes of a range once for all its watchers.
 type feed struct {
-	users int // guarded by feeds.mu
+	users atomic.Int64 // changed under feeds.mu
 	stop  context.CancelFunc
 	log   string        // of the group, for the ids of events
 	begun chan struct{} // closed once from is set
@@ -42,12 +45,17 @@ type part struct {
 
 // These limits are in bytes. A watcher that lacks more than a feed has reads it from the state.
 const (
-	maxPart  = 64 << 10 // of the values in a part
-	maxParts = 1 << 20  // of the events that a feed keeps
+	maxPart   = 64 << 10 // of the values in a part
+	maxParts  = 1 << 20  // of the events that a feed keeps
+	userShare = 16 << 10 // of these events, for each watcher: so many feeds need no more than a few
 )
 
+// checkEvery is the time after which a feed reads again although its range has not changed. So its index stays among
+// those that the node remembers. The feed ends if the node is not ready at two such checks, and its clients ask other nodes.
+const checkEvery = 3 * time.Second
+
 // join returns the feed for a range. leave must be called at the end.
-func (all *feeds) join(h machine.Host, c collection, log string) (f *feed, leave func()) {
+func (all *feeds) join(node *Node, c collection, log string) (f *feed, leave func()) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	f = all.all[c]
@@ -58,13 +66,13 @@ func (all *feeds) join(h machine.Host, c collection, log string) (f *feed, leave
 			all.all = map[collection]*feed{}
 		}
 		all.all[c] = f
-		go all.run(ctx, h, c, f)
+		go all.run(ctx, node, c, f)
 	}
-	f.users++
+	f.users.Add(1)
 	return f, func() {
 		all.mu.Lock()
 		defer all.mu.Unlock()
-		if f.users--; f.users == 0 {
+		if f.users.Add(-1) == 0 {
 			f.stop()
 			if all.all[c] == f {
 				delete(all.all, c)
@@ -73,9 +81,19 @@ func (all *feeds) join(h machine.Host, c collection, log string) (f *feed, leave
 	}
 }
 
-// run reads the changes until ctx ends, or the rows cannot be read any more.
-func (all *feeds) run(ctx context.Context, h machine.Host, c collection, f *feed) {
-	_ = h.Watch(ctx, func(v machine.View) error { return f.read(v, c) }) // the watchers' next requests return the same error
+// run reads the changes until ctx ends, the rows cannot be read any more, or the node has lost its group.
+func (all *feeds) run(ctx context.Context, node *Node, c collection, f *feed) {
+	for unready := 0; unready < 2; {
+		period, cancel := context.WithTimeout(ctx, checkEvery)
+		err := node.Tables.Watch(period, func(v machine.View) error { return f.read(v, c) })
+		cancel()
+		if !errors.Is(err, context.DeadlineExceeded) {
+			break // the watchers' next requests return the same error
+		}
+		if unready++; NotReady(node.Status()) == "" {
+			unready = 0
+		}
+	}
 	close(f.done)
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -98,10 +116,10 @@ func (f *feed) read(v machine.View, c collection) error {
 	known := true
 	if found != nil {
 		var keys []string
-		if keys, known, err = found.Changes(v, c.rows, after); err != nil {
+		if keys, known, err = found.Changes(v, c.rows, after, ""); err != nil {
 			return err
 		}
-		if known {
+		if known = known && len(keys) < tables.MaxChanges; known {
 			rows, keys = found.Read(v, keys, maxPart)
 			known = len(keys) == 0
 		}
@@ -118,9 +136,10 @@ func (f *feed) read(v machine.View, c collection) error {
 		p := part{index, appendRows(nil, rows, f.id(index))}
 		f.parts = append(f.parts, p)
 		f.size += len(p.events)
-		for f.size > maxParts {
+		for f.size > min(maxParts, int(f.users.Load())*userShare) {
 			f.from = f.parts[0].to
 			f.size -= len(f.parts[0].events)
+			f.parts[0] = part{}
 			f.parts = f.parts[1:]
 		}
 	}
@@ -142,6 +161,9 @@ func (f *feed) after(index codec.Index) (events [][]byte, to codec.Index, next <
 	for size := 0; n < len(f.parts) && size < pageSize; n++ {
 		events, index = append(events, f.parts[n].events), f.parts[n].to
 		size += len(f.parts[n].events)
+	}
+	if n == len(f.parts) {
+		index = max(index, f.at)
 	}
 	return events, index, f.next, true
 }

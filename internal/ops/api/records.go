@@ -27,7 +27,13 @@ func collectionOf(r *http.Request) (c collection, err error) {
 	q := r.URL.Query()
 	c.table, c.of = tables.Table{Machine: q.Get("machine"), Name: q.Get("table")}, q.Get("of")
 	c.rows = tables.Selection{Key: q.Get("key"), From: q.Get("from"), To: q.Get("to"), Index: q.Get("index"), By: q.Get("by")}
-	if c.table.Machine == "" || c.table.Name == "" {
+	c.rows.EmptyKey = q.Has("key") && c.rows.Key == ""
+	switch ranged := c.rows.From != "" || c.rows.To != ""; {
+	case q.Has("by") != (c.rows.Index != ""):
+		return c, fail(CodeBadRequest, "", "the parameters index and by go together")
+	case q.Has("key") && ranged, q.Has("by") && (ranged || q.Has("key")):
+		return c, fail(CodeBadRequest, "", "select rows in one way: by key, by from and to, or by an index")
+	case c.table.Machine == "" || c.table.Name == "":
 		return c, fail(CodeBadRequest, "GET /v1/tables lists the tables", "the parameters machine and table are needed")
 	}
 	return c, nil
@@ -35,14 +41,14 @@ func collectionOf(r *http.Request) (c collection, err error) {
 
 // records returns a page of a table in JSON.
 func (s *Server) records(w http.ResponseWriter, r *http.Request, _ []byte) error {
-	if err := parameters(r, "machine", "table", "of", "key", "from", "to", "index", "by", "after", "limit", "read", "timeout"); err != nil {
+	if err := parameters(r, "machine", "table", "of", "key", "from", "to", "index", "by", "after", "limit", "read", "min_index", "timeout"); err != nil {
 		return err
 	}
 	c, err := collectionOf(r)
 	if err != nil {
 		return err
 	}
-	read, err := readOf(r)
+	read, err := s.readOf(r)
 	if err != nil {
 		return err
 	}

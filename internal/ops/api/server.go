@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/internal/engine/memory"
 	"github.com/logmesh/logmesh/internal/engine/openfiles"
 	"github.com/logmesh/logmesh/internal/ops/api/transport"
 	"github.com/logmesh/logmesh/machine"
@@ -66,6 +67,7 @@ const (
 	maxTimeout     = 10 * time.Minute
 	bodyTimeout    = time.Minute        // limit for reading a request, and for sending an answer
 	maxHeader      = 32 << 10           // bytes; an escaped key of 1 KiB needs 3 KiB
+	smallServer    = 512                // connections that fit into the least memory
 	maxActive      = 2 * maxConnections // limit of the requests in work, and so of the values in memory
 )
 
@@ -95,6 +97,7 @@ func NewServer(node Node, bound string) *Server {
 	}
 	node.Logger = node.Logger.With("subsystem", "api")
 	most := openfiles.Mine().API
+	most = max(memory.Fit(most), min(most, smallServer))
 	s := &Server{
 		node: node, guard: newGuard(node, bound),
 		most: most, slots: newSlots(most), watchers: make(chan struct{}, min(maxWatchers, most/8)), readers: make(chan struct{}, most*3/4),

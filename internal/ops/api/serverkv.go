@@ -13,7 +13,9 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/ops/api/transport"
+	"github.com/logmesh/logmesh/internal/ops/kv"
 )
 
 // serveKey handles requests for one key.
@@ -51,7 +53,7 @@ func CheckKey(key string) error {
 }
 
 func (s *Server) get(w http.ResponseWriter, r *http.Request, key string) error {
-	read, err := readOf(r)
+	read, err := s.readOf(r)
 	if err != nil {
 		return err
 	}
@@ -110,15 +112,30 @@ func ErrSwapped(key string) error {
 	return fail(CodePrecondition, "nothing was changed; read the key and try again", "%q does not have the expected value", key)
 }
 
-func readOf(r *http.Request) (Read, error) {
-	switch read := Read(r.URL.Query().Get("read")); read {
-	case "", Strong:
-		return Strong, nil
-	case Local:
+// readOf returns the read that a request needs. A local read becomes a strong one if this node lacks the entry at min_index.
+func (s *Server) readOf(r *http.Request) (Read, error) {
+	query := r.URL.Query()
+	least, err := strconv.ParseUint(cmp.Or(query.Get("min_index"), "0"), 10, 64)
+	if err != nil {
+		return "", fail(CodeBadRequest, "send the index of an earlier answer", "min_index %.64q is no index", query.Get("min_index"))
+	}
+	switch read := Read(query.Get("read")); {
+	case read == Local && s.hasApplied(r.Context(), codec.Index(least)):
 		return Local, nil
+	case read == "" || read == Strong || read == Local:
+		return Strong, nil
 	default:
 		return "", fail(CodeBadRequest, "", "read=%s: it must be strong or local", read)
 	}
+}
+
+// hasApplied reports whether this node's rows have the entry at an index.
+func (s *Server) hasApplied(ctx context.Context, index codec.Index) bool {
+	if index == 0 {
+		return true
+	}
+	applied, err := kv.Index(ctx, s.node.Tables)
+	return err == nil && applied >= index
 }
 
 // serveKeys handles requests for several keys.
@@ -163,7 +180,7 @@ func (s *Server) putAll(ctx context.Context, w http.ResponseWriter, body []byte)
 }
 
 func (s *Server) scan(w http.ResponseWriter, r *http.Request) error {
-	q, err := scanOf(r)
+	q, err := s.scanOf(r)
 	if err != nil {
 		return err
 	}
@@ -227,12 +244,12 @@ func boolOf(r *http.Request, name string) (bool, error) {
 	return yes, nil
 }
 
-func scanOf(r *http.Request) (q ScanQuery, err error) {
-	if err := parameters(r, "prefix", "after", "limit", "keys_only", "read", "timeout"); err != nil {
+func (s *Server) scanOf(r *http.Request) (q ScanQuery, err error) {
+	if err := parameters(r, "prefix", "after", "limit", "keys_only", "read", "min_index", "timeout"); err != nil {
 		return q, err
 	}
 	values := r.URL.Query()
-	if q.Read, err = readOf(r); err != nil {
+	if q.Read, err = s.readOf(r); err != nil {
 		return q, err
 	}
 	q.Prefix, q.After = values.Get("prefix"), values.Get("after")

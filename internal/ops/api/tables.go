@@ -36,7 +36,7 @@ type RowQuery struct {
 
 // tables returns the tables of the group.
 func (s *Server) tables(w http.ResponseWriter, r *http.Request, _ []byte) error {
-	read, err := readsTables(r)
+	read, err := s.readsTables(r)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (s *Server) tables(w http.ResponseWriter, r *http.Request, _ []byte) error 
 
 // rows returns a page of a table.
 func (s *Server) rows(w http.ResponseWriter, r *http.Request, _ []byte) error {
-	read, err := readsTables(r)
+	read, err := s.readsTables(r)
 	if err != nil {
 		return err
 	}
@@ -80,11 +80,11 @@ func (s *Server) rows(w http.ResponseWriter, r *http.Request, _ []byte) error {
 	return writeJSON(w, http.StatusOK, page)
 }
 
-func readsTables(r *http.Request) (Read, error) {
+func (s *Server) readsTables(r *http.Request) (Read, error) {
 	if err := parameters(r, "machine", "table", "key", "after", "limit", "read", "timeout"); err != nil {
 		return "", err
 	}
-	return readOf(r)
+	return s.readOf(r)
 }
 
 // Tables lists the tables of the group.

@@ -42,8 +42,8 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request) (*http.Reques
 	if open(r.URL.Path) {
 		return r, nil
 	}
-	if ticket := r.URL.Query().Get("ticket"); ticket != "" && r.URL.Path == "/v1/watch" {
-		authorization, ok := s.tickets.take(ticket, time.Now())
+	if r.URL.Path == "/v1/watch" && r.URL.Query().Get("ticket") != "" {
+		authorization, ok := s.tickets.take(r.URL.Query().Get("ticket"), time.Now())
 		if !ok {
 			s.challenge(w, r, `, error="invalid_token"`)
 			return r, fail(CodeUnauthorized, "get another one with POST /v1/watch/ticket from this node", "the ticket is unknown, was used or has ended")

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/logmesh/logmesh/codec"
@@ -57,10 +58,10 @@ func (c *Condition) holds(v machine.View) bool {
 	switch {
 	case c.UnchangedSince != 0:
 		rows, err := tables.Open(v, keyValue, "")
-		if err != nil {
+		if err != nil || c.UnchangedSince > v.Index() { // such an index is of another log
 			return false
 		}
-		keys, known, err := rows.Changes(v, tables.Selection{Key: c.Key}, c.UnchangedSince)
+		keys, known, err := rows.Changes(v, tables.Selection{Key: c.Key}, c.UnchangedSince, "")
 		return err == nil && known && len(keys) == 0
 	case c.Exists != nil:
 		return ok == *c.Exists
@@ -70,7 +71,13 @@ func (c *Condition) holds(v machine.View) bool {
 	return ok && ETag(data) == c.ETag
 }
 
+// maxConditions limits the conditions of a transaction: each may search all recent changes.
+const maxConditions = 256
+
 func (t *Transaction) check() error {
+	if len(t.If) > maxConditions {
+		return fail(CodeTooLarge, "let one key stand for several, or use a procedure", "there are %d conditions; at most %d are allowed", len(t.If), maxConditions)
+	}
 	for i := range t.If {
 		if err := t.If[i].check(); err != nil {
 			return err
@@ -116,6 +123,12 @@ func (s *Server) transaction(w http.ResponseWriter, r *http.Request, body []byte
 	}
 	if err := t.check(); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(t.If, func(c Condition) bool { return !s.hasApplied(r.Context(), c.UnchangedSince) }) {
+		// The client has read from a node that is ahead of this one.
+		if err := s.node.Tables.View(r.Context(), func(machine.View) error { return nil }); err != nil {
+			return err
+		}
 	}
 	request, err := json.Marshal(t)
 	if err != nil {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -29,8 +30,11 @@ type Moment struct {
 	Index codec.Index `json:"index"`
 }
 
-// pageSize limits the values that a watcher reads at once, in bytes, and so its memory.
-const pageSize = 32 << 10
+// These limit what a watcher reads at once, and so its memory.
+const (
+	pageSize = 32 << 10 // bytes of values
+	pageRows = 200
+)
 
 func appendRows(b []byte, rows []tables.Record, id string) []byte {
 	for i, r := range rows {
@@ -82,7 +86,7 @@ func (s *Server) watchTable(w http.ResponseWriter, r *http.Request, _ []byte) er
 		return err
 	}
 	defer done()
-	f, leave := s.feeds.join(s.node.Tables, c, log)
+	f, leave := s.feeds.join(&s.node, c, log)
 	defer leave()
 	select {
 	case <-f.begun:
@@ -124,6 +128,7 @@ func (s *Server) sendChanges(st *stream, f *feed, c collection, at codec.Index) 
 		case len(events) > 0:
 			at, err = to, st.send(events...)
 		default:
+			at = to
 			select {
 			case <-next:
 			case <-f.done:
@@ -135,63 +140,84 @@ func (s *Server) sendChanges(st *stream, f *feed, c collection, at codec.Index) 
 	}
 }
 
-// catchUp sends the rows that have changed since an index, or all rows if this node does not remember the changes. It reads a
-// few rows at a time, so a slow client costs little memory. It returns the index from which the client lacks changes.
-func (s *Server) catchUp(st *stream, f *feed, c collection, after codec.Index) (codec.Index, error) {
-	var (
-		index codec.Index // of the first read: later ones have newer rows
-		rows  []tables.Record
-	)
-	read := func(do func(machine.View, *tables.Collection) error) error {
-		rows = nil
-		return s.node.Tables.ViewLocal(st.ctx, func(v machine.View) error {
-			if index == 0 {
-				index = v.Index()
-			}
-			found, err := tables.Open(v, c.table, c.of)
-			if err != nil || found == nil { // there are no rows yet
-				return err
-			}
-			return do(v, found)
-		})
+// catchUp sends rows from the state until the client has them as they are at one index, which it returns. Before that, the
+// client has some rows that are newer than the events of the feed.
+func (s *Server) catchUp(st *stream, f *feed, c collection, at codec.Index) (codec.Index, error) {
+	for {
+		p := pass{host: s.node.Tables, st: st, c: c}
+		known, err := p.sendChanged(at)
+		if err == nil && !known {
+			err = p.sendAll()
+		}
+		if at = p.first; err == nil {
+			err = st.send(momentEvent(f.id(at), "ready", at))
+		}
+		if err != nil || p.last == at {
+			return at, err
+		}
 	}
-	var keys []string
-	known := false
-	err := read(func(v machine.View, found *tables.Collection) (err error) {
-		if after != 0 && after <= index {
-			keys, known, err = found.Changes(v, c.rows, after)
+}
+
+// pass goes once through a range. It reads a few rows at a time, so a slow client costs little memory.
+type pass struct {
+	host        machine.Host
+	st          *stream
+	c           collection
+	first, last codec.Index // of its reads
+}
+
+// send sends the rows that read returns. It does not call read if the table has no rows yet.
+func (p *pass) send(read func(machine.View, *tables.Collection) ([]tables.Record, error)) error {
+	var rows []tables.Record
+	err := p.host.ViewLocal(p.st.ctx, func(v machine.View) error {
+		p.first, p.last = cmp.Or(p.first, v.Index()), v.Index()
+		found, err := tables.Open(v, p.c.table, p.c.of)
+		if err == nil && found != nil {
+			rows, err = read(v, found)
 		}
 		return err
 	})
-	if known {
-		for err == nil && len(keys) > 0 {
-			changed := keys
-			keys = nil
-			err = read(func(v machine.View, found *tables.Collection) error {
-				rows, keys = found.Read(v, changed, pageSize)
-				return nil
-			})
-			if err == nil {
-				err = st.send(appendRows(nil, rows, ""))
+	if err != nil || len(rows) == 0 {
+		return err
+	}
+	return p.st.send(appendRows(nil, rows, ""))
+}
+
+// sendChanged sends the rows that have changed since an index. It returns false if this node does not remember them all.
+func (p *pass) sendChanged(after codec.Index) (known bool, err error) {
+	var keys []string // that are not sent yet
+	behind := ""      // the last key of Changes if there may be more
+	for {
+		known = false
+		err = p.send(func(v machine.View, found *tables.Collection) (rows []tables.Record, err error) {
+			if known = after != 0 && after <= v.Index(); known && len(keys) == 0 {
+				keys, known, err = found.Changes(v, p.c.rows, after, behind)
+				if behind = ""; len(keys) == tables.MaxChanges {
+					behind = keys[len(keys)-1]
+				}
 			}
+			rows, keys = found.Read(v, keys, pageSize)
+			return rows, err
+		})
+		if err != nil || !known || len(keys) == 0 && behind == "" {
+			return known, err
 		}
-	} else if err == nil {
-		err = st.send(momentEvent("", "reset", index)) // it also clears the client's id
-		page := tables.Page{Limit: MaxPage, Bytes: pageSize}
-		for more := true; more && err == nil; {
-			more = false
-			err = read(func(v machine.View, found *tables.Collection) (err error) {
-				rows, more, err = found.Records(v, c.rows, page)
-				return err
-			})
-			if err == nil && len(rows) > 0 {
+	}
+}
+
+// sendAll lets the client begin again, and sends all rows.
+func (p *pass) sendAll() error {
+	err := p.st.send(momentEvent("", "reset", p.last)) // it also clears the client's id
+	p.first = 0
+	page := tables.Page{Limit: pageRows, Bytes: pageSize}
+	for more := true; more && err == nil; {
+		more = false
+		err = p.send(func(v machine.View, found *tables.Collection) (rows []tables.Record, err error) {
+			if rows, more, err = found.Records(v, p.c.rows, page); more {
 				page.After = rows[len(rows)-1].ID
-				err = st.send(appendRows(nil, rows, ""))
 			}
-		}
+			return rows, err
+		})
 	}
-	if err != nil {
-		return 0, err
-	}
-	return index, st.send(momentEvent(f.id(index), "ready", index))
+	return err
 }

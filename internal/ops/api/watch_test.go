@@ -9,7 +9,9 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,11 +34,12 @@ type follower struct {
 	last   string // id of the last event
 	resets int
 
-	reads  chan struct{} // has a token while nothing is written
-	header http.Header
-	code   int
-	sent   bytes.Buffer
-	stop   func()
+	reads   chan struct{} // has a token while nothing is written
+	stallAt string        // a write with this text waits until the test takes a token from reads
+	header  http.Header
+	code    int
+	sent    bytes.Buffer
+	stop    func()
 }
 
 func newFollower() *follower { return &follower{reads: make(chan struct{}, 1)} }
@@ -47,6 +50,9 @@ func (f *follower) Flush()               {}
 
 func (f *follower) Write(p []byte) (int, error) {
 	f.reads <- struct{}{}
+	if f.stallAt != "" && bytes.Contains(p, []byte(f.stallAt)) {
+		f.reads <- struct{}{}
+	}
 	defer func() { <-f.reads }()
 	return f.sent.Write(p)
 }
@@ -102,7 +108,9 @@ func (f *follower) take(t require.TestingT, most int) {
 const keyValues = "machine=logmesh&table=kv"
 
 func watchNode(h machine.Host) Node {
-	return Node{Tables: h, Status: func() logmesh.Status { return logmesh.Status{Log: [32]byte{1}} }}
+	return Node{Tables: h, Status: func() logmesh.Status {
+		return logmesh.Status{Log: [32]byte{1}, Phase: logmesh.PhaseOnline, Leader: "a"}
+	}}
 }
 
 // Clients that lose their connections, read slowly and change the node end with the right rows.
@@ -302,5 +310,97 @@ func TestTicket(t *testing.T) {
 		}
 		_, ok := s.tickets.add("", time.Now())
 		require.False(t, ok)
+	})
+}
+
+func putText(t *testing.T, h machine.Host, key, value string) {
+	t.Helper()
+	_, err := kv.Put(t.Context(), h, key, []byte(value))
+	require.NoError(t, err)
+	synctest.Wait()
+}
+
+// A row that changes while a slow client gets the first rows never returns to an older value.
+func TestWatchNeverGoesBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := machinetest.New()
+		s := NewServer(watchNode(h), "127.0.0.1:1")
+		putText(t, h, "a", strings.Repeat("x", pageSize))
+		putText(t, h, "z", "0")
+		f := newFollower()
+		f.stallAt = `"key":"a"`
+		f.connect(t, s, keyValues)
+		synctest.Wait()
+		for _, value := range []string{"1", "2", "3"} {
+			putText(t, h, "z", value)
+		}
+		<-f.reads
+		synctest.Wait()
+		require.Contains(t, f.sent.String(), `"Mw=="`)
+		require.NotContains(t, f.sent.String(), `"MQ=="`)
+		f.stop()
+	})
+}
+
+// A client that returns after many changes gets these, and not the whole table.
+func TestWatchResumesAfterManyChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := machinetest.New()
+		s := NewServer(watchNode(h), "127.0.0.1:1")
+		putText(t, h, "old", "")
+		f := newFollower()
+		f.connect(t, s, keyValues)
+		synctest.Wait()
+		f.stop()
+		f.take(t, 10)
+		const n = 6 * tables.MaxChanges
+		for part := range slices.Chunk(rand.New(rand.NewPCG(1, 2)).Perm(n), 700) {
+			var pairs []kv.Pair
+			for _, i := range part {
+				pairs = append(pairs, kv.Pair{Key: fmt.Sprint(i)})
+			}
+			require.NoError(t, kv.PutAll(t.Context(), h, pairs))
+		}
+		f.connect(t, s, keyValues)
+		synctest.Wait()
+		f.take(t, 2*n)
+		require.Equal(t, []int{1, n + 1}, []int{f.resets, len(f.rows)})
+		f.stop()
+	})
+}
+
+// A feed keeps little for one watcher, follows the index of a busy group, and ends when its node has lost the group.
+func TestFeedOverTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := machinetest.New()
+		node, lost := watchNode(h), atomic.Bool{}
+		node.Status = func() logmesh.Status {
+			st := watchNode(h).Status()
+			if lost.Load() {
+				st.Leader = ""
+			}
+			return st
+		}
+		s, f := NewServer(node, "127.0.0.1:1"), newFollower()
+		f.connect(t, s, keyValues+"&key=a")
+		for range 20 {
+			putText(t, h, "a", strings.Repeat("x", 4<<10))
+		}
+		putText(t, h, "other", "")
+		time.Sleep(10*checkEvery + 1)
+		index, err := kv.Index(t.Context(), h)
+		require.NoError(t, err)
+		synctest.Wait()
+		feed := slices.Collect(maps.Values(s.feeds.all))[0]
+		feed.mu.Lock()
+		require.LessOrEqual(t, feed.size, userShare)
+		require.Equal(t, index, feed.at)
+		feed.mu.Unlock()
+		lost.Store(true)
+		time.Sleep(checkEvery)
+		require.Len(t, s.readers, 1, "an election ends no stream")
+		time.Sleep(checkEvery)
+		require.Empty(t, s.readers)
+		f.stop()
 	})
 }

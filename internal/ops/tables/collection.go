@@ -1,12 +1,14 @@
 package tables
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
 	"strings"
+	"time"
 
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/state"
@@ -106,7 +108,7 @@ func (k keyKind) append(b, text []byte) ([]byte, error) {
 // key returns the encoding of a row's key. Texts and times need no quotes.
 func (c *Collection) key(text string) (string, error) {
 	k, data := c.keys[c.own], []byte(text)
-	if k.Type == basicKeys["text"] || k.Type == basicKeys["time"] {
+	if k.Kind() == reflect.String || k.Type == reflect.TypeFor[time.Time]() && text != "null" {
 		data, _ = json.Marshal(text) // a string can always be encoded
 	}
 	b, err := k.append(nil, data)
@@ -120,10 +122,11 @@ func (c *Collection) prefix() string {
 // Selection selects rows of a collection. Keys are in JSON, but texts and times are without quotes. An empty text is no limit.
 type Selection struct {
 	Key      string // only this row
+	EmptyKey bool   // only the row whose key is the empty text
 	From, To string // from <= key < to
 
 	// Index and By select the rows for which an Index has a value. Its type is not described, so By is taken for every
-	// text, number, bool and time that is written so.
+	// text, number, bool and time that is written so. A struct is a JSON array of its fields.
 	Index, By string
 }
 
@@ -141,7 +144,7 @@ func (c *Collection) bounds(s Selection) (from, to string, err error) {
 		return "", "", errOf
 	}
 	set := func(text string, limit *string) {
-		if text == "" || err != nil {
+		if text == "" && !s.EmptyKey || err != nil {
 			return
 		}
 		var key string
@@ -152,7 +155,7 @@ func (c *Collection) bounds(s Selection) (from, to string, err error) {
 	}
 	set(s.From, &from)
 	set(s.To, &to)
-	if s.Key != "" {
+	if s.Key != "" || s.EmptyKey {
 		set(s.Key, &from)
 		to = from + "\x00"
 	}
@@ -164,7 +167,7 @@ func (c *Collection) bounds(s Selection) (from, to string, err error) {
 func (c *Collection) indexed(v machine.View, s Selection) (from, to string) {
 	prefix := state.Prefix(c.table.Machine, c.table.Name) + string([]byte{indexPart, byte(c.own)}) + c.of
 	prefix += string(state.AppendKey(nil, reflect.ValueOf(s.Index)))
-	for _, by := range guess(s.By) {
+	for _, by := range append(guess(s.By), guessStruct(s.By)...) {
 		from, to = prefix+by, state.End(prefix+by)
 		found := false
 		machine.StateTx(v).Scan(from, to, false, func(key string, _ []byte) bool {
@@ -179,6 +182,45 @@ func (c *Collection) indexed(v machine.View, s Selection) (from, to string) {
 	return "", ""
 }
 
+// maxFields limits the fields of an index's value, because each may have several types.
+const maxFields = 5
+
+// guessStruct returns the encodings of all structs whose fields are written as the elements of a JSON array.
+func guessStruct(text string) []string {
+	var fields []json.RawMessage
+	if json.Unmarshal([]byte(text), &fields) != nil || len(fields) == 0 || len(fields) > maxFields {
+		return nil
+	}
+	all := []string{""}
+	for _, field := range fields {
+		unquoted := string(field)
+		_ = json.Unmarshal(field, &unquoted) // other values than strings stay as they are
+		var longer []string
+		for _, end := range guess(unquoted) {
+			for _, begin := range all {
+				longer = append(longer, begin+end)
+			}
+		}
+		all = longer
+	}
+	return all
+}
+
+// form returns the form of a row. A Queue describes only the values of its jobs. It differs from a Map by the rows of its
+// second part, which has the order of the jobs.
+func (c *Collection) form(v machine.View, data []byte) *value.Form {
+	const jobHead = "\xa3\x62At" // of three fields, and the name of the first
+	form := c.value
+	if c.part == 0 && bytes.HasPrefix(data, []byte(jobHead)) {
+		order := state.Prefix(c.table.Machine, c.table.Name) + "\x01"
+		machine.StateTx(v).Scan(order, state.End(order), false, func(string, []byte) bool {
+			form = value.Object(map[string]*value.Form{"At": value.FormOf(reflect.TypeFor[time.Time]()), "Value": c.value})
+			return false
+		})
+	}
+	return form
+}
+
 // Record is a row in JSON.
 type Record struct {
 	ID    string            `json:"id"`           // place of the row in its table
@@ -188,9 +230,9 @@ type Record struct {
 }
 
 // record returns a row in JSON.
-func (c *Collection) record(key string, data []byte) Record {
+func (c *Collection) record(v machine.View, key string, data []byte) Record {
 	id := key[len(state.Prefix(c.table.Machine, c.table.Name)):]
-	r := Record{ID: base64.RawURLEncoding.EncodeToString([]byte(id)), Value: c.value.AppendJSON(nil, data)}
+	r := Record{ID: base64.RawURLEncoding.EncodeToString([]byte(id)), Value: c.form(v, data).AppendJSON(nil, data)}
 	rest := id[2:]
 	for i, k := range c.keys {
 		x := reflect.New(k.Type).Elem()
@@ -225,7 +267,9 @@ func (c *Collection) Records(v machine.View, s Selection, p Page) (rows []Record
 	}
 	prefix, begin := c.prefix(), c.prefix()
 	if s.Index != "" {
-		from, to = c.indexed(v, s)
+		if from, to = c.indexed(v, s); from == "" {
+			return nil, false, nil
+		}
 		begin = from
 	}
 	place, err := base64.RawURLEncoding.DecodeString(p.After)
@@ -248,26 +292,26 @@ func (c *Collection) Records(v machine.View, s Selection, p Page) (rows []Record
 			return false
 		}
 		size += len(data)
-		rows = append(rows, c.record(key, data))
+		rows = append(rows, c.record(v, key, data))
 		return true
 	})
 	return rows, more, nil
 }
 
-// maxChanges limits the keys that Changes returns.
-const maxChanges = 5000
+// MaxChanges limits the keys that Changes returns.
+const MaxChanges = 1000
 
-// Changes returns the stored keys of the rows that were written after an index. It returns false if this node does not
-// remember which they are, or if there are many: then read all rows.
-func (c *Collection) Changes(v machine.View, s Selection, after codec.Index) (keys []string, known bool, err error) {
+// Changes returns the stored keys of the rows that were written after an index: the first MaxChanges behind a stored key,
+// which may be empty. It returns false if this node does not remember which they are: then read all rows.
+func (c *Collection) Changes(v machine.View, s Selection, after codec.Index, behind string) (keys []string, known bool, err error) {
 	from, to, err := c.bounds(s)
 	if err != nil {
 		return nil, false, err
 	}
 	tx := machine.StateTx(v)
 	tx.Read(from, to)
-	keys, known = tx.KeysAfter(after, from, to)
-	return keys, known && len(keys) <= maxChanges, nil
+	keys, known = tx.KeysAfter(after, max(from, behind+"\x00"), to, MaxChanges)
+	return keys, known, nil
 }
 
 // Read returns the rows with some stored keys, and the keys for which there was no room. It reads at least one row. The
@@ -278,7 +322,7 @@ func (c *Collection) Read(v machine.View, keys []string, size int) (rows []Recor
 		if size -= len(key) + len(data); size < 0 && i > 0 {
 			return rows, keys[i:]
 		}
-		row := c.record(key, data)
+		row := c.record(v, key, data)
 		if !ok {
 			row.Value = nil
 		}

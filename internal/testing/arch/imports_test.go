@@ -57,7 +57,7 @@ var layers = []layer{
 		"internal/ops/alerts", "internal/ops/tables", "internal/testing/seam", "internal/ops/metrics", "internal/ops/secret", "internal/engine/text", "internal/engine/database", "internal/engine/datadir",
 	}},
 	{"internal/ops/api/transport", nil},
-	{"internal/ops/api/...", []string{"codec", "status", "internal/engine/access", "internal/engine/value", "machine/...", "mesh", "internal/ops/kv", "internal/ops/tables", ".", "internal/engine/openfiles", "internal/ops/secret", "internal/engine/text", "internal/ops/api/..."}},
+	{"internal/ops/api/...", []string{"codec", "status", "internal/engine/access", "internal/engine/value", "machine/...", "mesh", "internal/ops/kv", "internal/ops/tables", ".", "internal/engine/memory", "internal/engine/openfiles", "internal/ops/secret", "internal/engine/text", "internal/ops/api/..."}},
 	{"internal/ops/web/webtest", nil},
 	{"internal/ops/web", []string{"docs", "codec", ".", "internal/ops/api"}}, // its tests make pictures; the page is files alone
 	{"internal/ops/support", nil},
