@@ -4,6 +4,7 @@
 package logmeshtest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -25,22 +26,22 @@ const limit = time.Minute
 // Group is a group of nodes that are numbered from 0. One goroutine at a time may change
 // which nodes run and which are apart.
 type Group struct {
-	t        testing.TB
-	dir      string
-	key      []byte
-	machines []*machine.Machine
-	voters   int
-	nodes    []*node
+	t      testing.TB
+	dir    string
+	key    []byte
+	voters int
+	nodes  []*node
 }
 
 type node struct {
 	*logmesh.Node
-	group  *logmesh.Group
-	addr   string // with /p2p/ID, and the same after a restart
-	ticket string // of a node that was invited
-	cut    p2ptest.Cut
-	apart  bool
-	dead   bool
+	group    *logmesh.Group
+	machines []*machine.Machine
+	addr     string // with /p2p/ID, and the same after a restart
+	ticket   string // of a node that was invited
+	cut      p2ptest.Cut
+	apart    bool
+	dead     bool
 }
 
 // New starts n nodes that run these machines. It returns when all of them are voters, and
@@ -48,7 +49,7 @@ type node struct {
 // nodes' warnings.
 func New(t testing.TB, n int, machines ...*machine.Machine) *Group {
 	t.Helper()
-	g := &Group{t: t, dir: t.TempDir(), key: logmesh.NewKey(), machines: machines, voters: n}
+	g := &Group{t: t, dir: t.TempDir(), key: logmesh.NewKey(), voters: n}
 	t.Cleanup(func() {
 		for i, x := range g.nodes {
 			if !x.dead {
@@ -57,7 +58,7 @@ func New(t testing.TB, n int, machines ...*machine.Machine) *Group {
 		}
 	})
 	for i := range n {
-		g.nodes = append(g.nodes, &node{})
+		g.nodes = append(g.nodes, &node{machines: machines})
 		g.start(i)
 	}
 	for i := range n {
@@ -66,11 +67,12 @@ func New(t testing.TB, n int, machines ...*machine.Machine) *Group {
 	return g
 }
 
-// Member returns node i's membership. Restart replaces it.
+// Member returns node i's membership. Restart and Upgrade replace it.
 func (g *Group) Member(i int) *logmesh.Group { return g.nodes[i].group }
 
 // Invite starts one more node, which gets the next number. The node joins by an invitation of node 0,
-// and has the right in it. Invite returns the node's membership when the node is online. The first call
+// runs that node's machines, and has the right in the invitation.
+// Invite returns the node's membership when the node is online. The first call
 // restricts the group, for which all nodes must run. A test can see what a program does without a right:
 //
 //	reader := g.Invite(logmesh.Invitation{Right: logmesh.RightRead})
@@ -86,7 +88,7 @@ func (g *Group) Invite(invitation logmesh.Invitation) *logmesh.Group {
 	ticket, err := inviter.group.Invite(ctx, invitation)
 	g.check(0, err)
 	i := len(g.nodes)
-	g.nodes = append(g.nodes, &node{ticket: ticket.String(), apart: inviter.apart})
+	g.nodes = append(g.nodes, &node{machines: inviter.machines, ticket: ticket.String(), apart: inviter.apart})
 	g.connect()
 	g.start(i)
 	g.wait(i, logmesh.Online)
@@ -112,6 +114,40 @@ func (g *Group) Restart(i int) {
 	g.start(i)
 	if !g.nodes[i].apart {
 		g.wait(i, logmesh.Online)
+	}
+}
+
+// Upgrade stops node i, unless it is killed, and restarts it with its data and other machines: those of another version of
+// the program. So a test runs several versions in one group, in any order, and can go back:
+//
+//	g := logmeshtest.New(t, 3, v1.Machine)
+//	g.Upgrade(0, v2.Machine)
+//	g.Lead(1) // the old version runs the procedures
+func (g *Group) Upgrade(i int, machines ...*machine.Machine) {
+	g.t.Helper()
+	x := g.nodes[i]
+	if !x.dead {
+		g.check(i, x.Close())
+	}
+	x.machines = machines
+	g.Restart(i)
+}
+
+// Lead returns when voter i is the leader. Procedures run on the leader, so its version of the program matters.
+func (g *Group) Lead(i int) {
+	g.t.Helper()
+	ctx, cancel := context.WithTimeout(g.t.Context(), limit)
+	defer cancel()
+	x := g.nodes[i]
+	m, err := x.group.Members().Find(string(x.ID()))
+	g.check(i, err)
+	for x.group.Status().Leader != x.ID() {
+		err := x.group.Transfer(ctx, m.RaftID) // it is refused while the node is behind
+		select {
+		case <-time.After(20 * time.Millisecond):
+		case <-ctx.Done():
+			g.check(i, cmp.Or(err, ctx.Err()))
+		}
 	}
 }
 
@@ -164,7 +200,7 @@ func (g *Group) start(i int) {
 	x.Node, err = logmesh.Open(seam.With(ctx, seam.Layers{Net: func(c *p2p.Config) { c.Over = x.cut.Over }}), cfg)
 	g.check(i, err)
 	x.addr = x.Addrs()[0]
-	x.group, err = x.Join(ctx, logmesh.GroupConfig{Key: g.key, Found: i == 0, Voters: g.voters}, g.machines...)
+	x.group, err = x.Join(ctx, logmesh.GroupConfig{Key: g.key, Found: i == 0, Voters: g.voters}, x.machines...)
 	g.check(i, err)
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh"
@@ -80,4 +81,44 @@ func TestInvite(t *testing.T) {
 	require.NoError(t, set(t.Context(), g.Member(4), "n", 4))
 	g.Heal()
 	requireNumber(t, g.Member(2), "n", 4)
+}
+
+// Two versions of a program share a group. The old one keeps the field that it lacks, and the new one runs its procedure
+// under either leader.
+func TestUpgrade(t *testing.T) {
+	t.Parallel()
+	type oldUser struct{ Name string }
+	type newUser struct{ Name, Mail string }
+	v1, v2 := machine.New("app"), machine.New("app")
+	oldUsers, newUsers := collections.NewMap[int, oldUser](v1, "users"), collections.NewMap[int, newUser](v2, "users")
+	version := machine.Define(v1, "version", func(*machine.Tx, int) (int, error) { return 1, nil })
+	machine.Define(v2, "version", func(*machine.Tx, int) (int, error) { return 2, nil })
+	setMail := machine.Define(v2, "mail", func(tx *machine.Tx, mail string) (before newUser, _ error) {
+		before, _ = newUsers.Get(tx, 1)
+		newUsers.Set(tx, 1, newUser{before.Name, mail})
+		return before, nil
+	})
+	g := logmeshtest.New(t, 3, v1)
+	leads := func(node, want int) {
+		require.EventuallyWithT(t, func(c *assert.CollectT) { // a busy machine may cause an election
+			g.Lead(node)
+			got, err := version.Call(t.Context(), g.Member(2), 0)
+			require.NoError(c, err)
+			require.Equal(c, want, got)
+		}, time.Minute, time.Millisecond)
+	}
+	g.Upgrade(0, v2)
+	leads(1, 1)
+	_, err := setMail.Call(t.Context(), g.Member(0), "ada@example.org")
+	require.NoError(t, err)
+	require.NoError(t, g.Member(1).Update(t.Context(), func(tx *machine.Tx) error {
+		oldUsers.Set(tx, 1, oldUser{"Ada"})
+		return nil
+	}))
+	leads(0, 2)
+	before, err := setMail.Call(t.Context(), g.Member(0), "")
+	require.NoError(t, err)
+	require.Equal(t, newUser{"Ada", "ada@example.org"}, before)
+	g.Upgrade(0, v1)
+	leads(0, 1)
 }
