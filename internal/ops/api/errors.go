@@ -9,11 +9,12 @@ import (
 	"strings"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/client"
 	"github.com/logmesh/logmesh/machine"
 )
 
 // Code is the stable name of a failure.
-type Code string
+type Code = client.Code
 
 // The codes, with their HTTP statuses.
 const (
@@ -60,21 +61,9 @@ var statusOf = map[Code]int{
 }
 
 // Error is a failure as JSON: what went wrong, and what to do next.
-type Error struct {
-	Code    Code   `json:"code"`
-	Message string `json:"error"`
-	Hint    string `json:"hint,omitempty"`
-}
+type Error = client.Error
 
-func (e *Error) Error() string { return e.Message }
-
-func (e *Error) status() int { return cmp.Or(statusOf[e.Code], http.StatusInternalServerError) }
-
-// Is compares only the codes, for errors.Is.
-func (e *Error) Is(target error) bool {
-	other, ok := target.(*Error)
-	return ok && other.Code == e.Code
-}
+func httpStatus(e *Error) int { return cmp.Or(statusOf[e.Code], http.StatusInternalServerError) }
 
 func fail(code Code, hint, format string, args ...any) *Error {
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...), Hint: hint}

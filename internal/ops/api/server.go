@@ -269,7 +269,7 @@ func writeJSON(w http.ResponseWriter, status int, v any) error {
 }
 
 func writeError(w http.ResponseWriter, e *Error) {
-	_ = writeJSON(w, e.status(), e) // three strings can always be encoded
+	_ = writeJSON(w, httpStatus(e), e) // three strings can always be encoded
 }
 
 // errorPage shows an error to a person who opens the page.
@@ -283,6 +283,6 @@ var errorPage = template.Must(template.New("").Parse(`<!doctype html>
 func writeErrorPage(w http.ResponseWriter, e *Error) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.Header().Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
-	w.WriteHeader(e.status())
+	w.WriteHeader(httpStatus(e))
 	_ = errorPage.Execute(w, e) // on an error the client has disconnected
 }

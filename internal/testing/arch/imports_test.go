@@ -57,7 +57,8 @@ var layers = []layer{
 		"internal/ops/alerts", "internal/ops/tables", "internal/testing/seam", "internal/ops/metrics", "internal/ops/secret", "internal/engine/text", "internal/engine/database", "internal/engine/datadir",
 	}},
 	{"internal/ops/api/transport", nil},
-	{"internal/ops/api/...", []string{"codec", "status", "internal/engine/access", "internal/engine/value", "machine/...", "mesh", "internal/ops/kv", "internal/ops/tables", ".", "internal/engine/memory", "internal/engine/openfiles", "internal/ops/secret", "internal/engine/text", "internal/ops/api/..."}},
+	{"client", []string{"internal/engine/value", "internal/ops/api/transport"}}, // nothing of a node
+	{"internal/ops/api/...", []string{"client", "codec", "status", "internal/engine/access", "internal/engine/value", "machine/...", "mesh", "internal/ops/kv", "internal/ops/tables", ".", "internal/engine/memory", "internal/engine/openfiles", "internal/ops/secret", "internal/engine/text", "internal/ops/api/..."}},
 	{"internal/ops/web/webtest", nil},
 	{"internal/ops/web", []string{"docs", "codec", ".", "internal/ops/api"}}, // its tests make pictures; the page is files alone
 	{"internal/ops/support", nil},
@@ -80,6 +81,8 @@ var layers = []layer{
 	{"internal/testing/programs", []string{"..."}},
 	{"logmeshtest", []string{"codec", "machine", "internal/testing/seam", "p2p", "p2p/p2ptest", "."}},
 	{"admin", []string{"internal/ops/api", "internal/ops/metrics", "internal/ops/web", "."}},
+	{"examples/browser", []string{"admin", "client", "internal/ops/web/webtest", "."}},
+	{"examples/python", []string{"admin", "client"}},
 	{"examples/...", []string{"machine", "mesh", "collections", "."}},
 	{"internal/testing/promises/member", []string{"codec", "machine", "mesh", "collections", "."}}, // a program of a user
 	{"internal/testing/promises", []string{"..."}},
@@ -94,6 +97,9 @@ var layers = []layer{
 // packages that run nodes, damage a ledger, attack a node or measure a disk. They may also
 // import their own package and those below it.
 var testsMay = []string{"codec", "status", "machine/...", "mesh/...", "collections", "internal/engine/state", "internal/engine/value", "internal/engine/ledger/ledgertest", "p2p/p2ptest", "internal/testing/bench", "internal/testing/golden", "internal/testing/longtest", "logmeshtest"}
+
+// clientTestsMay has the packages with which the tests of the client serve the API.
+var clientTestsMay = []string{".", "internal/ops/api"}
 
 func within(dir string, patterns ...string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool {
@@ -119,6 +125,9 @@ func importDirection(s source) []string {
 			dir = "."
 		}
 		if within(dir, layers[i].may...) || s.isTest() && within(dir, append(testsMay, s.dir()+"/...")...) {
+			continue
+		}
+		if s.isTest() && s.dir() == "client" && within(dir, clientTestsMay...) {
 			continue
 		}
 		out = append(out, s.at(spec.Pos(), "%s must not import %s: imports run downwards (may: %s). "+
