@@ -33,13 +33,14 @@ func TestReadmeLibrary(t *testing.T) {
 			code = append(code, b.text)
 		}
 	}
-	require.Len(t, code, 2)
+	require.Len(t, code, 3)
 	source := `package snippet
 
 import (
 	"context"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/client"
 	"github.com/logmesh/logmesh/collections"
 	"github.com/logmesh/logmesh/machine"
 	"github.com/logmesh/logmesh/mesh"
@@ -58,6 +59,11 @@ func _(ctx context.Context, dir string, peers []string, key []byte) {
 func _(ctx context.Context, n, other *logmesh.Node, image Image, half func(context.Context, Image) (Image, error)) {
 ` + strings.ReplaceAll(code[1], "{ … }", "{ _ = item }") + `
 	_, _ = small, err
+}
+
+func _(ctx context.Context) {
+` + strings.ReplaceAll(code[2], "{ … }", "{ _, _ = change, err }") + `
+	_ = err
 }
 `
 	dir := t.TempDir()
