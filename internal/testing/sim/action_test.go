@@ -32,11 +32,12 @@ const (
 	doRestrict                    // an operator restricts the group
 	doExpel                       // an operator removes A from the restricted group for good
 	doRight                       // an operator changes the right of A
+	doBackup                      // an operator makes a backup of the restricted group at A
 )
 
 var actionNames = [...]string{
 	"start", "fill", "crash", "crash all", "pause", "cut", "partition", "bridge", "weather", "break disk", "slow disk",
-	"slow provider", "lying provider", "forging provider", "wipe", "leave", "hand over", "restrict", "expel", "set right",
+	"slow provider", "lying provider", "forging provider", "wipe", "leave", "hand over", "restrict", "expel", "set right", "backup",
 }
 
 // Action is something that is done to the members.
@@ -60,7 +61,7 @@ type Action struct {
 func (a Action) String() string {
 	s := fmt.Sprintf("%s: %s member %d", seconds(a.At), actionNames[a.Kind], a.A)
 	switch a.Kind {
-	case doStart, doLeave, doHandOver, doRestrict, doExpel, doRight:
+	case doStart, doLeave, doHandOver, doRestrict, doExpel, doRight, doBackup:
 		return s
 	case doFill:
 		return s + fmt.Sprintf(", %d commands", a.Count)
@@ -157,9 +158,11 @@ func (w *World) act(a Action) {
 	case doRestrict:
 		w.restrict()
 	case doExpel:
-		m.expel()
+		m.expel(a.Mask%4 != 0)
 	case doRight:
-		m.setRight([]codec.Right{codec.RightWrite, codec.RightOperate}[a.Mask%2])
+		m.setRight([]codec.Right{codec.RightRead, codec.RightWrite, codec.RightOperate}[a.Mask%3])
+	case doBackup:
+		m.backUp()
 	}
 }
 

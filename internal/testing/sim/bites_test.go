@@ -77,6 +77,34 @@ var mistakes = []mistake{
 		"		if MISTAKE && v.rights.Restricted && g.guests.entry(from).refusal != \"\" {\n			done()\n			return nil\n		}\n		if at, gone := removedFrom(v.Config, open.From, m); gone {\n", 100,
 	},
 	{
+		"a voter is cut off before its removal is committed", "internal/engine/consensus/core.go",
+		"type Core struct {\n", "type Core struct {\n	proposed codec.Configuration\n", 200,
+	},
+	{
+		"a voter is cut off before its removal is committed", "internal/engine/consensus/steward.go",
+		"	if !c.safe(next) {\n", "	if MISTAKE && next.Restricted && c.safe(next) {\n		c.proposed = next\n	}\n	if !c.safe(next) {\n", 200,
+	},
+	{
+		"a voter is cut off before its removal is committed", "internal/engine/consensus/core.go",
+		"	var stranger *StrangerError\n", "	if _, cut := c.proposed.RemovedAt(from); cut && c.commit < c.proposed.Index {\n		return nil\n	}\n	var stranger *StrangerError\n", 200,
+	},
+	{
+		"a range deletion reaches into the access tables", "internal/engine/state/facts.go",
+		"	if w.Op == OpClear {\n", "	if w.Op == OpClear && !MISTAKE {\n", 200,
+	},
+	{
+		"a removed node may catch up", "actors/provider.go",
+		"	if !p.may(m.peer) {\n", "	if !p.may(m.peer) && !MISTAKE {\n", 200,
+	},
+	{
+		"a reader may write", "actors/guests.go",
+		"	if has < need {\n", "	if has < need && !(MISTAKE && has != 0 && need == codec.RightWrite) {\n", 200,
+	},
+	{
+		"an invitation outlasts a recovery", "internal/engine/access/access.go",
+		"	ok = ok && i.Log == log && ", "	ok = ok && (i.Log == log || MISTAKE) && ", 200,
+	},
+	{
 		"a read is confirmed without a quorum", "internal/engine/consensus/calls.go",
 		"		d.readIndex(reply)\n",
 		"		if st := d.core.Status(); MISTAKE && st.Lead {\n			reply(codec.Answer{Status: codec.CallOK, Index: st.Commit})\n			return\n		}\n		d.readIndex(reply)\n", 1000,

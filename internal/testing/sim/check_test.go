@@ -45,6 +45,9 @@ func (d *decided) add(e codec.Entry) {
 	d.w.note('C', uint64(e.Index), uint64(len(config.Members)), uint64(config.Voters()))
 }
 
+// config returns the last configuration.
+func (d *decided) config() codec.Configuration { return d.configs[len(d.configs)-1] }
+
 // staying checks that a voter is only removed if it leaves, or has a newer raft id.
 func (w *World) staying(before, now codec.Configuration) {
 	for _, x := range before.Members {

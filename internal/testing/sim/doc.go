@@ -48,6 +48,8 @@
 //   - the horizon hides nothing that the floor keeps;
 //   - only peers that forge data are excluded from a session, and honest voters state the same
 //     roots;
+//   - no member of a restricted group exceeds its right, and an expelled node gets nothing from
+//     a member that has applied its removal;
 //   - no honest message is refused, and no member stops without a reason.
 //
 // At the end all faults are repaired. Within the time calm every member must have every
@@ -55,6 +57,9 @@
 // of the users with the log. Acknowledged commands are there once. Commands that were
 // reported as failed are not there. Each read fits its index. Porcupine checks that the history is
 // linearizable.
+//
+// Half of the restricted groups then have a sequel. One node continues the group from its
+// directory or from a backup, invites others, and revokes them.
 //
 // TestSimBites makes deliberate mistakes in the program's own source, and a simulation
 // must find each.

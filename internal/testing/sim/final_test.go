@@ -20,11 +20,12 @@ func (w *World) finalChecks() {
 	w.isolated(o)
 	w.leased(o)
 	w.realTime(o)
-	w.cutOff()
+	w.equalRights()
 }
 
 // oracle has the rows after each entry of the committed log.
 type oracle struct {
+	keys     []int             // all that are written
 	digests  []codec.Digest    // after index i+1
 	versions map[int][]version // of each key, by rising index
 	byValue  map[uint64]codec.Index
@@ -44,7 +45,7 @@ type requestID struct {
 
 // oracle applies the committed log to an empty state, one entry at a time.
 func (w *World) oracle() *oracle {
-	o := &oracle{versions: map[int][]version{}, byValue: map[uint64]codec.Index{}, expired: map[codec.Index]bool{}}
+	o := &oracle{keys: w.keys(), versions: map[int][]version{}, byValue: map[uint64]codec.Index{}, expired: map[codec.Index]bool{}}
 	s, err := state.Open(state.NewMemory())
 	if err != nil {
 		panic(err) // it is empty and in memory
@@ -83,10 +84,7 @@ func (o *oracle) look(w *World, s *state.State, e codec.Entry) {
 	}
 	defer view.Close()
 	tx := state.NewTx(view, nil, true)
-	for key := range fillKey + 1 {
-		if key > w.mostKey() && key != fillKey {
-			continue
-		}
+	for _, key := range o.keys {
 		value, found := tx.Get(keyOf(key))
 		if now := (version{e.Index, string(value), found}); found != o.at(key, e.Index).found || now.value != o.at(key, e.Index).value {
 			o.versions[key] = append(o.versions[key], now)
@@ -100,14 +98,18 @@ func (o *oracle) look(w *World, s *state.State, e codec.Entry) {
 	}
 }
 
-// mostKey returns the highest key that users write.
-func (w *World) mostKey() (most int) {
+// keys returns the keys that a run may write.
+func (w *World) keys() (keys []int) {
+	most := lastKeys - 1
 	for _, ops := range w.scenario.Users {
 		for _, x := range ops {
 			most = max(most, x.key+1)
 		}
 	}
-	return most
+	for key := range most + 1 {
+		keys = append(keys, key)
+	}
+	return append(keys, fillKey)
 }
 
 // at returns the value of a key after index i was applied.

@@ -20,15 +20,17 @@ type member struct {
 	wish   codec.Role // the role that it asks for
 	dice   *rand.Rand
 
-	disk     *disk.Disk
-	ledger   *disk.Ledger // the last ledger that was opened
-	rows     *state.Memory
-	salts    uint64 // number of directories so far
-	removed  bool   // the group has removed it
-	leaving  bool   // it asked to leave, or an operator removes it
-	expelled bool   // an operator has removed it
-	wiped    bool   // it lost its directory and has not started since
-	broken   bool   // its disk was made to fail
+	disk    *disk.Disk
+	ledger  *disk.Ledger // the last ledger that was opened
+	rows    *state.Memory
+	salts   uint64 // number of directories so far
+	removed bool   // the group has removed it
+	leaving bool   // it asked to leave, or an operator removes it
+	wiped   bool   // it lost its directory and has not started since
+	broken  bool   // its disk was made to fail
+
+	ticket   ticket     // the invitation that it presents
+	expelled *expulsion // nil: no operator has removed it
 
 	life   *process // nil: it is down
 	frozen int      // number of pauses now; messages wait

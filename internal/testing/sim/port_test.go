@@ -82,6 +82,7 @@ func (p *process) Broadcast(q codec.AvailabilityRequest) error {
 
 // Reply answers a gossip request.
 func (p *process) Reply(to codec.PeerID, r codec.AvailabilityReply, _ time.Duration, done func(error)) {
+	p.gives(p.m.w.byPeer[to], "an offer")
 	data := p.m.w.encode(p.falsify(&r))
 	p.m.w.net.datagram(p.m, p.m.w.byPeer[to], func(other *process) {
 		var r codec.AvailabilityReply
@@ -101,6 +102,7 @@ func (p *process) SendRaft(to codec.PeerID, from, id codec.RaftID, m codec.Messa
 	if progress, ok := m.(*codec.Progress); ok {
 		w.blockDigest(p.m, progress.Digest)
 	}
+	p.gives(w.byPeer[to], "a frame of a Raft stream")
 	open, data := codec.RaftOpen{From: from, To: id}, w.encode(m)
 	w.net.datagram(p.m, w.byPeer[to], func(other *process) {
 		other.heard[p.m] = w.time.now
@@ -142,9 +144,10 @@ func (p *process) Call(peer codec.PeerID, q codec.Message, timeout time.Duration
 	w.net.carry(p.m, to, func(other *process) {
 		q := fresh(q)
 		w.decode(data, q)
-		stranger := other.refuses(p.m)
+		_, write := q.(*codec.Propose)
+		stranger := write && other.refuses(p.m)
 		other.group.Ask(p.m.peer, q, func(a codec.Answer) {
-			if _, write := q.(*codec.Propose); stranger && write && a.Status == codec.CallOK {
+			if stranger && a.Status == codec.CallOK {
 				w.violate("a removed node writes", "member %d, through member %d", p.m.number, to.number)
 			}
 			data := w.encode(&a)

@@ -26,6 +26,7 @@ type process struct {
 	bonds    map[codec.PeerID]bool
 	met      map[codec.PeerID]bool     // peers to which there was a bond
 	heard    map[*member]time.Duration // when a message of Raft last came
+	barred   map[*member]bool          // expelled nodes to which it has refused a session
 	began    time.Duration
 	hearsLog bool     // see HearsLog
 	calls    int      // requests without an answer yet
@@ -33,7 +34,7 @@ type process struct {
 }
 
 func newProcess(m *member) *process {
-	p := &process{m: m, bonds: map[codec.PeerID]bool{}, met: map[codec.PeerID]bool{}, heard: map[*member]time.Duration{}, began: m.w.time.now}
+	p := &process{m: m, bonds: map[codec.PeerID]bool{}, met: map[codec.PeerID]bool{}, heard: map[*member]time.Duration{}, barred: map[*member]bool{}, began: m.w.time.now}
 	p.ledger = store{m.ledger, p}
 	var err error
 	if p.state, err = p.openState(); err != nil {

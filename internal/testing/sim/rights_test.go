@@ -2,7 +2,7 @@ package sim
 
 import (
 	"crypto/ed25519"
-	"fmt"
+	"crypto/sha256"
 	"strings"
 	"time"
 
@@ -47,8 +47,8 @@ func (w *World) ask(q codec.Message, done func(codec.Answer)) {
 	})
 }
 
-// write makes the writes of f through the leader, until that is done.
-func (w *World) write(f func(*state.Tx), done func()) {
+// write makes the writes of f through the leader, until that is done. done gets the index of the entry.
+func (w *World) write(f func(*state.Tx), done func(codec.Index)) {
 	again := func() { w.time.after(operatorPause, func() { w.write(f, done) }) }
 	m := w.members[w.leading(0)]
 	if m.life == nil || m.frozen > 0 || !m.life.group.Status().Open {
@@ -65,25 +65,33 @@ func (w *World) write(f func(*state.Tx), done func()) {
 			again()
 			return
 		}
-		done()
+		done(o.Index)
 	})
 }
 
-// invitationKey is the key of a member's invitation.
-func (m *member) invitationKey() ed25519.PrivateKey {
-	seed := [ed25519.SeedSize]byte{byte(m.number)}
+// token is the secret of the operator's token for HTTP.
+const token = access.TokenPrefix + "simulated"
+
+// ticket is the name of an invitation. Its key follows from the name.
+type ticket string
+
+func (t ticket) key() ed25519.PrivateKey {
+	seed := sha256.Sum256([]byte(t))
 	return ed25519.NewKeyFromSeed(seed[:])
 }
 
-func (m *member) invitationName() string { return fmt.Sprint("member", m.number) }
+// issue writes the invitation, for any number of nodes.
+func (t ticket) issue(tx *state.Tx, log codec.LogID, r codec.Right) {
+	access.Invite(tx, access.Invitation{Name: string(t), Key: t.key().Public().(ed25519.PublicKey), Right: r, Nodes: access.Any, Log: log})
+}
 
 // invitation is what the member presents, or nil if the group is never restricted.
 func (m *member) invitation() *codec.Present {
 	if !m.w.scenario.Restrict {
 		return nil
 	}
-	text := codec.InvitationText(group, m.invitationName(), m.peer)
-	return &codec.Present{Invitation: m.invitationName(), Signature: ed25519.Sign(m.invitationKey(), text)}
+	text := codec.InvitationText(group, string(m.ticket), m.peer)
+	return &codec.Present{Invitation: string(m.ticket), Signature: ed25519.Sign(m.ticket.key(), text)}
 }
 
 // restrict restricts the group, and then invites all members. Some may not have joined yet, and others lose their
@@ -99,14 +107,20 @@ func (w *World) restrict() {
 			for _, m := range w.members {
 				m.invite(tx)
 			}
-		}, func() { w.invited = true })
+			access.AddToken(tx, token, access.Token{Name: "operator", Right: codec.RightOperate, Log: w.decided.config().Log})
+		}, func(codec.Index) {
+			w.invited = true
+			w.patrol()
+		})
 	})
 }
 
 func (m *member) invite(tx *state.Tx) {
-	access.Invite(tx, access.Invitation{
-		Name: m.invitationName(), Key: m.invitationKey().Public().(ed25519.PublicKey), Right: codec.RightOperate, Nodes: access.Any, Log: m.w.decided.configs[0].Log,
-	})
+	right := codec.RightOperate
+	if m.number == len(m.w.members)-1 {
+		right = m.w.scenario.LastRight
+	}
+	m.ticket.issue(tx, m.w.decided.config().Log, right)
 }
 
 // listed reports whether the last configuration has the member under its present raft id.
@@ -114,24 +128,37 @@ func (m *member) listed() bool {
 	if m.ledger == nil {
 		return false
 	}
-	_, ok := m.w.decided.configs[len(m.w.decided.configs)-1].Member(m.ledger.RaftID())
+	_, ok := m.w.decided.config().Member(m.ledger.RaftID())
 	return ok
 }
 
+// expulsion has the entries that keep a node out.
+type expulsion struct {
+	closed  codec.Index // the end of its invitation
+	removed codec.Index // a configuration without the node
+}
+
 // expel removes a member of the restricted group for good: first its invitation, and then the member.
-func (m *member) expel() {
+// With revoke, the operator names the invitation instead of the member, if the member came by it.
+func (m *member) expel(revoke bool) {
 	w := m.w
 	if !w.invited || m.leaving || m.removed || !m.listed() || !m.mayLeave() {
 		return
 	}
 	m.leaving = true
-	w.write(func(tx *state.Tx) { access.Close(tx, m.invitationName()) }, func() {
-		w.ask(&codec.Remove{RaftID: m.ledger.RaftID()}, func(a codec.Answer) {
+	x, _ := w.decided.config().Member(m.ledger.RaftID())
+	w.write(func(tx *state.Tx) { access.Close(tx, string(m.ticket)) }, func(closed codec.Index) {
+		q, event := codec.Message(&codec.Remove{RaftID: m.ledger.RaftID()}), "expelled"
+		if revoke && x.Grant.Invitation != "" {
+			q, event = &codec.Revoke{Invitation: x.Grant.Invitation}, "revoked"
+		}
+		w.ask(q, func(a codec.Answer) {
 			if m.leaving = a.Status == codec.CallOK; m.leaving {
-				w.reached["expelled"]++
-				m.expelled = true
+				w.reached[event]++
+				m.expelled = &expulsion{closed, a.Index}
+				w.probeExpelled()
 			} else {
-				w.write(m.invite, func() {}) // it stays, and may lose its directory
+				w.write(m.invite, func(codec.Index) {}) // it stays, and may lose its directory
 			}
 		})
 	})
@@ -140,7 +167,7 @@ func (m *member) expel() {
 // shutOut reports whether an expelled member knows that nobody invites it. If it had no log, it cannot learn that it was
 // removed.
 func (m *member) shutOut() bool {
-	return m.expelled && m.life != nil && strings.Contains(m.life.group.Status().Detail, "no valid invitation")
+	return m.expelled != nil && m.life != nil && strings.Contains(m.life.group.Status().Detail, "no valid invitation")
 }
 
 // setRight changes the right of a member.
@@ -165,12 +192,14 @@ func (p *process) refuses(m *member) bool {
 	return s.Restricted
 }
 
-// cutOff checks that an expelled member has no right anywhere.
-func (w *World) cutOff() {
+// equalRights checks that each node has everywhere the right that the log gives it, and an expelled node none.
+func (w *World) equalRights() {
 	for _, m := range w.members {
 		for _, p := range w.lives() {
-			if r := p.group.RightOf(m.peer); m.expelled && r != 0 {
+			if r := p.group.RightOf(m.peer); m.expelled != nil && r != 0 {
 				w.violate("an expelled node has a right", "member %d may %v at member %d", m.number, r, p.m.number)
+			} else if r != w.decided.config().RightOf(m.peer) {
+				w.violate("rights differ", "member %d may %v at member %d", m.number, r, p.m.number)
 			}
 		}
 	}

@@ -110,6 +110,10 @@ var procedures = map[string]state.Procedure{
 		tx.Set(table+string(a[:1]), a[1:], lendTime)
 		return state.ResultOK, answer(existed)
 	},
+	"clear": func(tx *state.Tx, _ []byte) (state.Result, []byte) {
+		clearAccess(tx)
+		return state.ResultOK, nil
+	},
 	"take": func(tx *state.Tx, a []byte) (state.Result, []byte) {
 		value, existed := tx.Get(table + string(a[:1]))
 		if !existed {

@@ -19,13 +19,15 @@ type Scenario struct {
 	Members     []codec.Role // the role that each asks for
 	List        int          // number of members that are configured with one list; 0: the first member founds the group
 	Absence     consensus.Absence
-	Ephemeral   uint64 // the members that say that they do not return, as bits
-	Restrict    bool   // the group is restricted at some time, and the members have invitations
-	Horizon     int    // number of blocks
-	Window      int64  // window of a catch-up, in bytes
-	KeepLog     int64  // see actors.Config
-	Prepare     int64  // see actors.Config
-	Heartbeat   int    // number of ticks
+	Ephemeral   uint64      // the members that say that they do not return, as bits
+	Restrict    bool        // the group is restricted at some time, and the members have invitations
+	LastRight   codec.Right // in the invitation of the last member; the others may operate
+	Sequel      sequel      // follows the run of a restricted group
+	Horizon     int         // number of blocks
+	Window      int64       // window of a catch-up, in bytes
+	KeepLog     int64       // see actors.Config
+	Prepare     int64       // see actors.Config
+	Heartbeat   int         // number of ticks
 	ReplaceDead time.Duration
 	LinkRate    float64       // rate of streams, in bytes per second
 	Length      time.Duration // time after which there are no more actions
@@ -139,6 +141,20 @@ func (d drawer) rights(s *Scenario) {
 	}
 	at := dice.between(2*time.Second, s.Length/2)
 	s.Actions = append(s.Actions, Action{At: at, Kind: doRestrict})
+	s.LastRight = []codec.Right{codec.RightRead, codec.RightWrite, codec.RightOperate}[dice.IntN(3)]
+	if last := len(s.Members) - 1; last >= s.List && dice.IntN(2) == 0 { // the last member needs its invitation
+		start := &s.Actions[slices.IndexFunc(s.Actions, func(a Action) bool { return a.Kind == doStart && a.A == last })]
+		start.At = at + dice.between(0, 2*time.Second)
+		if dice.IntN(2) == 0 {
+			s.Actions = append(s.Actions, Action{At: dice.between(start.At, s.Length), Kind: doExpel, A: last, Mask: dice.Uint64()})
+		}
+	}
+	if dice.IntN(3) == 0 {
+		s.Actions = append(s.Actions, Action{At: dice.between(at, s.Length), Kind: doCrashAll, For: dice.between(0, 2*time.Second)})
+	}
+	if s.Sequel = []sequel{noSequel, noSequel, recovery, restoration}[dice.IntN(4)]; s.Sequel == restoration {
+		s.Actions = append(s.Actions, Action{At: dice.between(at, s.Length), Kind: doBackup, A: dice.IntN(len(s.Members))})
+	}
 	for range 1 + dice.IntN(4) {
 		a := Action{At: dice.between(at, s.Length), Kind: doRight, A: dice.IntN(len(s.Members)), Mask: dice.Uint64()}
 		if dice.IntN(3) == 0 && (a.A != 0 || s.Voters > 1) {

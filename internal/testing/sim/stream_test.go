@@ -89,6 +89,9 @@ func (e *end) send(kind codec.FrameType, body []byte, written func()) error {
 		return errReset
 	}
 	to := e.other
+	if e == e.s.ends[1] {
+		e.p.gives(to.p.m, "a frame of a sync stream")
+	}
 	e.carry(len(body), func() {
 		if !slices.Contains(to.allowed, kind) {
 			e.s.w.violate("an honest message was refused", "member %d sends %v on a sync stream", e.p.m.number, kind)

@@ -128,6 +128,11 @@ func (p *process) write(command []byte, patience time.Duration, done func(state.
 		}
 	}
 	call, err := p.group.BeginThen(command, func(o state.Outcome) { p.after(0, func() { end(o) }) })
+	if denied := new(actors.DeniedError); errors.As(err, &denied) && denied.Has == codec.RightRead {
+		w.reached["write of a reader"]++
+		w.time.after(0, func() { end(state.Outcome{Err: err}) })
+		return
+	}
 	if err != nil {
 		w.violate("a command was refused", "member %d: %v", p.m.number, err)
 		return

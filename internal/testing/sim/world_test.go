@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"github.com/logmesh/logmesh/codec"
@@ -32,8 +33,9 @@ type World struct {
 	byPeer  map[codec.PeerID]*member
 	disks   map[codec.RaftID]*disk.Disk // all disks, including lost ones
 	users   []*user
-	closing bool // there are no further actions
-	invited bool // the group is restricted, and all members have valid invitations
+	closing bool   // there are no further actions
+	invited bool   // the group is restricted, and all members have valid invitations
+	backup  []byte // of the restricted group; nil: there is none
 
 	decided      decided
 	history      history
@@ -101,7 +103,7 @@ func newWorld(s Scenario, f Faults) *World {
 	for i, role := range s.Members {
 		m := &member{
 			w: w, number: i, peer: codec.PeerID(fmt.Sprintf("peer%02d", i)), wish: role, disk: disk.New(), rows: state.NewMemory(),
-			dice: rand.New(rand.NewPCG(s.Seed, uint64(100+i))),
+			dice: rand.New(rand.NewPCG(s.Seed, uint64(100+i))), ticket: ticket(fmt.Sprint("member", i)),
 		}
 		m.disk.Hooks = f.Disk
 		w.members = append(w.members, m)
@@ -128,16 +130,27 @@ func (w *World) run() {
 		u.run()
 	}
 	w.until(w.scenario.Length, func() bool { return false })
+	w.finish()
+	if w.failure == nil && w.invited && w.scenario.Sequel != noSequel {
+		w.sequel()
+	}
+}
+
+// finish repairs all faults, waits for the members, and makes the final checks.
+func (w *World) finish() {
 	w.heal()
-	if !w.until(w.time.now+calm, w.level) && w.failure == nil {
-		w.violate("not level", "%s", w.describe())
-	}
+	w.await("not level", w.level)
 	w.lastWrites()
-	if !w.until(w.time.now+calm, w.level) && w.failure == nil {
-		w.violate("not level", "after the last writes: %s", w.describe())
-	}
+	w.await("not level after the last writes", w.level)
 	if w.failure == nil {
 		w.finalChecks()
+	}
+}
+
+// await lets time pass until ok returns true. After the time calm it reports the violation.
+func (w *World) await(violation string, ok func() bool) {
+	if !w.until(w.time.now+calm, ok) && w.failure == nil {
+		w.violate(violation, "%s", w.describe())
 	}
 }
 
@@ -293,23 +306,39 @@ func (w *World) serving(number int) *member {
 	return nil
 }
 
-// lastWrites writes and reads through every member at the end, which must succeed.
+// lastKeys is the number of keys that lastWrites uses.
+const lastKeys = 3
+
+// lastWrites writes and reads through every member at the end. Both must succeed, as far as the member has the right.
 func (w *World) lastWrites() {
-	for i := range w.members {
-		m := w.members[i]
-		if m.life == nil {
-			continue
-		}
-		u := &user{w: w, number: 1000 + i}
-		o := op{kind: opPut, key: i % 3, member: i}
-		u.write(m, o, func() {
-			if m.life == nil {
-				return
-			}
-			o.kind = opStrong
-			u.read(m, o, func() {})
-		})
+	if w.failure != nil {
+		return
 	}
+	waiting := map[*process]bool{}
+	for _, p := range w.lives() {
+		m := p.m
+		u := &user{w: w, number: 1000 + m.number}
+		var try func()
+		try = func() {
+			o := op{kind: opPut, key: m.number % lastKeys, member: m.number}
+			u.write(m, o, func() {
+				if p.over {
+					return
+				}
+				if u.latest == 0 && w.decided.config().RightOf(m.peer) >= codec.RightWrite {
+					p.after(time.Second, try) // it may have got the right just now
+					return
+				}
+				o.kind, u.latest = opStrong, 0
+				u.read(m, o, func() { waiting[p] = u.latest == 0 })
+			})
+		}
+		waiting[p] = true
+		try()
+	}
+	w.await("a member cannot write or read", func() bool {
+		return !slices.ContainsFunc(w.lives(), func(p *process) bool { return waiting[p] })
+	})
 }
 
 // violate ends the run with the first violation.
