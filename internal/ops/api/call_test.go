@@ -182,6 +182,7 @@ func TestSelections(t *testing.T) {
 		"homes&key=":                      `"key":"","value":{"Town":"Oslo","Floor":1}}],"more":false`,
 		`homes&index=place&by=["Oslo",1]`: `"key":"","value":{"Town":"Oslo","Floor":1}}],"more":false`,
 		`homes&index=place&by=["Oslo",3]`: `"rows":[]`,
+		"homes&of=[1,2]":                  "of has 2 keys",
 		"homes&by=x":                      "go together",
 		"homes&index=place&by=x&key=ada":  "in one way",
 		"homes&from=a&key=ada":            "in one way",

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync"
 	"time"
@@ -259,6 +260,9 @@ func newSlots(connections int) slots {
 // readBody reads the whole body before the request is handled, so that a slow client
 // delays no other. Only bodies with values may be large. The result is never nil.
 func (s *Server) readBody(w *answerWriter, r *http.Request) ([]byte, error) {
+	if r.Body == http.NoBody {
+		return []byte{}, nil
+	}
 	control, client := http.NewResponseController(w), connOf(r)
 	what, most := "request", int64(chunkBytes-1)
 	switch {
@@ -317,6 +321,10 @@ func (s *Server) takeLarge(ctx context.Context, w *answerWriter, client *clientC
 // limited handles a request with a timeout, and limits the number of simultaneous
 // requests.
 func (s *Server) limited(w *answerWriter, r *http.Request, do func(*http.Request) error) error {
+	r = r.WithContext(r.Context())
+	if query, err := url.ParseQuery(r.URL.RawQuery); err == nil {
+		r.Form = query // for queryOf
+	}
 	timeout, err := durationOf(r, "timeout", defaultTimeout, 1, maxTimeout)
 	if err != nil {
 		return err

@@ -24,7 +24,7 @@ type collection struct {
 }
 
 func collectionOf(r *http.Request) (c collection, err error) {
-	q := r.URL.Query()
+	q := queryOf(r)
 	c.table, c.of = tables.Table{Machine: q.Get("machine"), Name: q.Get("table")}, q.Get("of")
 	c.rows = tables.Selection{Key: q.Get("key"), From: q.Get("from"), To: q.Get("to"), Index: q.Get("index"), By: q.Get("by")}
 	c.rows.EmptyKey = q.Has("key") && c.rows.Key == ""
@@ -52,7 +52,7 @@ func (s *Server) records(w http.ResponseWriter, r *http.Request, _ []byte) error
 	if err != nil {
 		return err
 	}
-	p := tables.Page{After: r.URL.Query().Get("after"), Bytes: pageBytes}
+	p := tables.Page{After: queryOf(r).Get("after"), Bytes: pageBytes}
 	if p.Limit, err = numberOf(r, "limit", defaultItems, 1, MaxPage); err != nil {
 		return err
 	}

@@ -114,7 +114,7 @@ func ErrSwapped(key string) error {
 
 // readOf returns the read that a request needs. A local read becomes a strong one if this node lacks the entry at min_index.
 func (s *Server) readOf(r *http.Request) (Read, error) {
-	query := r.URL.Query()
+	query := queryOf(r)
 	least, err := strconv.ParseUint(cmp.Or(query.Get("min_index"), "0"), 10, 64)
 	if err != nil {
 		return "", fail(CodeBadRequest, "send the index of an earlier answer", "min_index %.64q is no index", query.Get("min_index"))
@@ -194,9 +194,20 @@ func (s *Server) scan(w http.ResponseWriter, r *http.Request) error {
 	return writeJSON(w, http.StatusOK, page)
 }
 
+// queryOf returns the parameters of a request. Server.limited has parsed them once, unless they are malformed.
+func queryOf(r *http.Request) url.Values {
+	if r.Form != nil {
+		return r.Form
+	}
+	return r.URL.Query()
+}
+
 // parameters returns an error if the query has other parameters than names, or is malformed.
 func parameters(r *http.Request, names ...string) error {
-	query, err := url.ParseQuery(r.URL.RawQuery)
+	query, err := r.Form, error(nil)
+	if query == nil {
+		query, err = url.ParseQuery(r.URL.RawQuery)
+	}
 	if err != nil { // the parameter would be ignored
 		return fail(CodeBadRequest, "percent-encode the values: %3B for a semicolon, %25 for a percent sign", "the query is malformed: %v", err)
 	}
@@ -220,7 +231,7 @@ func durationOf(r *http.Request, name string, otherwise, least, most time.Durati
 }
 
 func boundedParameter[T cmp.Ordered](r *http.Request, name, kind string, parse func(string) (T, error), otherwise, least, most T) (T, error) {
-	text := r.URL.Query().Get(name)
+	text := queryOf(r).Get(name)
 	if text == "" {
 		return otherwise, nil
 	}
@@ -233,7 +244,7 @@ func boundedParameter[T cmp.Ordered](r *http.Request, name, kind string, parse f
 
 // boolOf returns a parameter that is true or false, or false.
 func boolOf(r *http.Request, name string) (bool, error) {
-	text := r.URL.Query().Get(name)
+	text := queryOf(r).Get(name)
 	if text == "" {
 		return false, nil
 	}
@@ -248,7 +259,7 @@ func (s *Server) scanOf(r *http.Request) (q ScanQuery, err error) {
 	if err := parameters(r, "prefix", "after", "limit", "keys_only", "read", "min_index", "timeout"); err != nil {
 		return q, err
 	}
-	values := r.URL.Query()
+	values := queryOf(r)
 	if q.Read, err = s.readOf(r); err != nil {
 		return q, err
 	}

@@ -50,6 +50,9 @@ func Open(v machine.View, t Table, of string) (*Collection, error) {
 			return nil, fmt.Errorf("of is no JSON array with the collection's own keys: %w", err)
 		}
 	}
+	if t == keyValue && len(own) == 0 {
+		return open(t, 0, 0, keyValueTypes, nil)
+	}
 	tx := machine.StateTx(v)
 	for n := len(own); n <= maxOwnKeys; n++ {
 		for _, part := range []byte{0, 1} { // the elements of a List are in the second
@@ -61,8 +64,10 @@ func Open(v machine.View, t Table, of string) (*Collection, error) {
 			break
 		}
 	}
-	if t == keyValue {
-		return open(t, 0, 0, keyValueTypes, own)
+	if of != "" {
+		if c, _ := Open(v, t, ""); c != nil { // otherwise the table has no description, which the next step reports
+			return nil, fmt.Errorf("of has %d keys, but the collections of %v have %d", len(own), t, c.own)
+		}
 	}
 	if rows, _ := Rows(v, Query{Table: t, Limit: 1}); len(rows) > 0 {
 		return nil, &UndescribedError{t}
@@ -108,7 +113,10 @@ func (k keyKind) append(b, text []byte) ([]byte, error) {
 // key returns the encoding of a row's key. Texts and times need no quotes.
 func (c *Collection) key(text string) (string, error) {
 	k, data := c.keys[c.own], []byte(text)
-	if k.Kind() == reflect.String || k.Type == reflect.TypeFor[time.Time]() && text != "null" {
+	if k.Kind() == reflect.String {
+		return string(state.AppendKey(nil, reflect.ValueOf(text))), nil
+	}
+	if k.Type == reflect.TypeFor[time.Time]() && text != "null" {
 		data, _ = json.Marshal(text) // a string can always be encoded
 	}
 	b, err := k.append(nil, data)
@@ -280,6 +288,12 @@ func (c *Collection) Records(v machine.View, s Selection, p Page) (rows []Record
 		from = max(from, begin+after[len(prefix):]+"\x00")
 	}
 	size, tx := 0, machine.StateTx(v)
+	if to == from+"\x00" { // one row, which the cache may have
+		if data, ok := tx.Get(from); ok {
+			rows = append(rows, c.record(v, from, data))
+		}
+		return rows, false, nil
+	}
 	tx.Scan(from, to, false, func(key string, data []byte) bool {
 		if s.Index != "" {
 			key = prefix + key[len(begin):]
