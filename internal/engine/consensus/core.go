@@ -48,6 +48,7 @@ type Core struct {
 	replaced  []codec.PeerID // see Replaced
 	// seenAt has the tick of each member's last Progress. Unlike leadership, it lasts when the leader changes.
 	seenAt  map[codec.RaftID]uint64
+	former  map[codec.RaftID]former // the removals in members that this Core has applied in a restricted group
 	roster  roster
 	heardAt uint64 // tick of the last message from lead, or in which lead became known
 	leadership
@@ -60,7 +61,7 @@ func Open(cfg Config) (_ *Core, err error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	c := &Core{cfg: cfg, seenAt: map[codec.RaftID]uint64{}}
+	c := &Core{cfg: cfg, seenAt: map[codec.RaftID]uint64{}, former: map[codec.RaftID]former{}}
 	c.applied, c.members = cfg.Log.RaftApplied()
 	c.store = &storage{log: cfg.Log, snapshot: c.makeSnapshot}
 	defer func() {

@@ -101,6 +101,10 @@ func (c *Core) forget() {
 		_, member := c.members.Member(id)
 		return !member
 	})
+	maps.DeleteFunc(c.former, func(id codec.RaftID, _ former) bool {
+		_, listed := c.members.RemovedAt(id)
+		return !listed
+	})
 	if m, _ := c.members.Member(c.outgoing); m.Role != codec.RoleVoter {
 		c.outgoing = 0
 	}

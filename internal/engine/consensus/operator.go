@@ -3,6 +3,7 @@ package consensus
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,15 +29,23 @@ func (c *Core) Leave(id codec.RaftID) codec.Answer {
 // Remove removes a live or dead member. A leader first transfers leadership, and
 // the next leader removes it. Remove refuses if the reachable voters would be no
 // majority of the remaining ones. A ready standby that replaces the member counts
-// as a reachable voter.
+// as a reachable voter. A restricted group removes the peer under all its raft ids,
+// also if id is an earlier one.
 func (c *Core) Remove(id codec.RaftID) codec.Answer {
 	return c.call(func() codec.Answer {
-		if m, ok := c.members.Member(id); ok {
+		m, ok := c.members.Member(id)
+		if !ok {
+			m, ok = c.members.ByPeer(c.FormerPeer(id))
+		}
+		if ok {
 			a := c.depart(m)
 			if c.members.Restricted { // the peer must not stay under another id
-				c.expelled[m.Peer] = c.peer(id).leaving
+				c.expelled[m.Peer] = c.peer(m.RaftID).leaving
 			}
 			return a
+		}
+		if slices.ContainsFunc(c.roster.later, func(l laterChange) bool { return l.ctx.Peer == c.FormerPeer(id) }) {
+			return unavailable("it is joining under another raft id")
 		}
 		if _, was := c.members.RemovedAt(id); was {
 			return c.ok()

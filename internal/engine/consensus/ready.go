@@ -241,6 +241,8 @@ func (c *Core) applyConfig(e codec.Entry) error {
 	peer, role := c.peerOf(id), "none"
 	if m, ok := next.Member(id); ok {
 		peer, role = m.Peer, m.Role.String()
+	} else if next.Restricted {
+		c.former[id] = former{peer, c.now}
 	}
 	c.members = next
 	if _, known := c.seenAt[id]; !known {

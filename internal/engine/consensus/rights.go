@@ -124,3 +124,12 @@ func (c *Core) admit(peer codec.PeerID, id codec.RaftID) (codec.Grant, codec.Ans
 	}
 	return m.Granted(), codec.Answer{}
 }
+
+// former describes a raft id that was removed. The configuration keeps only the id.
+type former struct {
+	peer      codec.PeerID
+	removedAt uint64 // tick
+}
+
+// FormerPeer returns the peer of a raft id that a restricted group has removed lately, or an empty id.
+func (c *Core) FormerPeer(id codec.RaftID) codec.PeerID { return c.former[id].peer }

@@ -109,3 +109,28 @@ func expire(c *Core, now time.Time) error {
 	_, err := c.Expire(now)
 	return err
 }
+
+// joiningAs asks to add the peer of member 2 as an observer with another raft id.
+func joiningAs(id codec.RaftID) func(*Core) codec.Answer {
+	return func(c *Core) codec.Answer {
+		return c.Join(peerName(2), codec.Join{RaftID: id, Role: codec.RoleObserver})
+	}
+}
+
+// withObserver returns a restricted group of voter 1 and observer 2.
+func withObserver(t *testing.T) *network {
+	cryptotest.SetGlobalRandom(t, 8)
+	n := group(t, 1)
+	n.join(2, codec.RoleObserver)
+	n.ask("the group is restricted", restrict)
+	return n
+}
+
+// A peer does not escape its removal by taking another raft id first.
+func TestRemoveSupersededID(t *testing.T) {
+	n := withObserver(t)
+	n.ask("it has another id", joiningAs(20))
+	n.until("the old id is gone", func() bool { return n.role(2) == 0 })
+	n.ask("it is removed", removing(2))
+	require.Zero(t, n.config().RightOf(peerName(2)))
+}
