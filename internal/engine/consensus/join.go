@@ -33,6 +33,9 @@ func (c *Core) join(peer codec.PeerID, j codec.Join) codec.Answer {
 	if a.Status != 0 {
 		return a
 	}
+	if c.rejoinsEarly(peer, j.RaftID) {
+		return unavailable("another id of this node was removed a moment ago")
+	}
 	if c.members.Restricted && !grant.MayVote() {
 		j.Role = codec.RoleObserver
 	}

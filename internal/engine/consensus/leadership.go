@@ -19,6 +19,7 @@ const (
 	reportPatience = 3 * time.Second  // lifetime of a member's Progress, which it sends each second
 	leaveLease     = time.Minute      // lifetime of a Leave or Remove
 	tenure         = time.Second      // after which a leader that is to leave hands over. Else two of them would do so for ever
+	rejoinPause    = 3 * time.Second  // between the removal of a raft id and the next id of its peer, in a restricted group
 	floorLease     = time.Minute      // see Floor
 
 	// machineSlack is the number of entries that a caught-up machine may lack,

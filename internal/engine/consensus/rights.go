@@ -133,3 +133,17 @@ type former struct {
 
 // FormerPeer returns the peer of a raft id that a restricted group has removed lately, or an empty id.
 func (c *Core) FormerPeer(id codec.RaftID) codec.PeerID { return c.former[id].peer }
+
+// rejoinsEarly reports whether a peer asks for a new raft id within rejoinPause. The group makes one change at a time, so
+// a peer that changes its id without a pause would block all other changes.
+func (c *Core) rejoinsEarly(peer codec.PeerID, id codec.RaftID) bool {
+	if _, member := c.members.Member(id); member {
+		return false
+	}
+	for _, f := range c.former {
+		if f.peer == peer && c.now-f.removedAt < c.cfg.ticks(rejoinPause) {
+			return true
+		}
+	}
+	return false
+}

@@ -134,3 +134,25 @@ func TestRemoveSupersededID(t *testing.T) {
 	n.ask("it is removed", removing(2))
 	require.Zero(t, n.config().RightOf(peerName(2)))
 }
+
+// A peer that keeps asking for new raft ids leaves time for other changes.
+func TestNewIDsArePaced(t *testing.T) {
+	n := withObserver(t)
+	for id := range codec.RaftID(20) {
+		n.askOnce(joiningAs(20 + id))
+		n.ticks(1)
+	}
+	require.Len(t, n.config().Removed, 1)
+	n.ask("it gets another id after the pause", joiningAs(99))
+}
+
+// The removal that an operator asks for comes before the older id of an observer.
+func TestOlderIDsOfObserversWait(t *testing.T) {
+	cryptotest.SetGlobalRandom(t, 9)
+	n := group(t, 1)
+	n.join(2, codec.RoleObserver)
+	n.join(3, codec.RoleObserver)
+	n.askOnce(joiningAs(20))
+	n.askOnce(removing(3))
+	require.Zero(t, n.role(3))
+}

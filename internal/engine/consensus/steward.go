@@ -97,12 +97,29 @@ func (c *Core) unheard(config codec.Configuration) (silent []codec.Member) {
 	return silent
 }
 
-// nextChange returns the most urgent change that is due.
+// nextChange returns the most urgent change that is due. The older ids of observers come last, because
+// members with the lowest right can make any number of them.
 func (c *Core) nextChange() (ch change, why string, ok bool) {
+	if ch, why, ok = c.urgentChange(); ok {
+		return ch, why, true
+	}
+	return c.olderID(codec.RoleObserver)
+}
+
+// olderID returns the removal of a superseded member with one of the roles.
+func (c *Core) olderID(roles ...codec.Role) (ch change, why string, ok bool) {
 	for _, m := range c.members.Members {
-		if c.superseded(m) && c.removable(m) {
+		if slices.Contains(roles, m.Role) && c.superseded(m) && c.removable(m) {
 			return remove(m), "an older id of its peer", true
 		}
+	}
+	return change{}, "", false
+}
+
+// urgentChange returns a change that concerns the voters and standbys, or a removal that was asked for.
+func (c *Core) urgentChange() (ch change, why string, ok bool) {
+	if ch, why, ok = c.olderID(codec.RoleVoter, codec.RoleStandby); ok {
+		return ch, why, true
 	}
 	staying, dead := c.countVoters()
 	ready, ticks, isReady := c.bestStandby()
