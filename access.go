@@ -170,7 +170,7 @@ func (g *Group) SetRight(ctx context.Context, peer PeerID, r Right, lasts time.D
 	}
 	grant := m.Granted()
 	grant.Right, grant.Ends = r, q.Ends
-	return g.changeAccess(ctx, m, q, what, func(tx *state.Tx) { access.SetRight(tx, peer, grant) })
+	return g.changeAccess(ctx, m, q, "asked to "+what, what, func(tx *state.Tx) { access.SetRight(tx, peer, grant) })
 }
 
 func (g *Group) configured(peer PeerID) (codec.Member, bool) {
@@ -179,15 +179,15 @@ func (g *Group) configured(peer PeerID) (codec.Member, bool) {
 }
 
 // changeAccess makes a change that concerns a member of a restricted group. Before that it makes the writes of f and
-// records what is done, because the change may take this node's right.
-func (g *Group) changeAccess(ctx context.Context, m codec.Member, change codec.Message, what string, f func(*state.Tx)) error {
+// records the request, because the change may take this node's right, or end after ctx. It records done after a success.
+func (g *Group) changeAccess(ctx context.Context, m codec.Member, change codec.Message, request, done string, f func(*state.Tx)) error {
 	if err := codec.Check(change); err != nil {
 		return refuse("%v", err)
 	}
-	if err := g.recordAccess(ctx, what, func(tx *state.Tx) error { f(tx); return nil }); err != nil {
+	if err := g.recordAccess(ctx, request, func(tx *state.Tx) error { f(tx); return nil }); err != nil {
 		return err
 	}
-	err := g.change(ctx, change)
+	err := g.changeAndRecord(ctx, change, done)
 	if refused := new(RefusedError); errors.As(err, &refused) {
 		_ = g.recordAccess(ctx, fmt.Sprintf("the group kept %s with its right: %s", m.Peer, refused.Reason), func(tx *state.Tx) error { // the refusal is what the caller has to know
 			access.SetRight(tx, m.Peer, m.Granted())
@@ -197,6 +197,15 @@ func (g *Group) changeAccess(ctx context.Context, m codec.Member, change codec.M
 	return err
 }
 
+// changeAndRecord makes a change, and then records it if this node still may.
+func (g *Group) changeAndRecord(ctx context.Context, change codec.Message, what string) error {
+	if err := g.change(ctx, change); err != nil {
+		return err
+	}
+	_ = g.recordAccess(ctx, what, nil) // the change is done, and the record has the request
+	return nil
+}
+
 // Revoke ends an invitation, a token, or the permission of a removed member to return, which has the member's peer id as
 // its name. The nodes that came by an invitation stay: see RevokeNodes.
 func (g *Group) Revoke(ctx context.Context, name string) error { return g.revoke(ctx, name, false) }
@@ -204,10 +213,14 @@ func (g *Group) Revoke(ctx context.Context, name string) error { return g.revoke
 // RevokeNodes is Revoke, and also removes the nodes that came by an invitation, one after the other. The errors are those
 // of Remove. The nodes that were removed before an error stay out.
 func (g *Group) RevokeNodes(ctx context.Context, name string) error {
-	if err := g.revoke(ctx, name, g.cameBy(name)); err != nil {
+	nodes, change := g.cameBy(name), &codec.Revoke{Invitation: name}
+	if err := g.revoke(ctx, name, nodes); err != nil {
 		return err
 	}
-	return g.change(ctx, &codec.Revoke{Invitation: name})
+	if !nodes { // a node may be joining
+		return g.change(ctx, change)
+	}
+	return g.changeAndRecord(ctx, change, "revoked "+name+" and removed the nodes that came by it")
 }
 
 // revoke is Revoke. ended: it is no error if the invitation has ended.
@@ -217,7 +230,7 @@ func (g *Group) revoke(ctx context.Context, name string, ended bool) error {
 	}
 	what := "revoked " + name
 	if ended {
-		what += " and removed the nodes that came by it"
+		what += " and asked to remove the nodes that came by it"
 	}
 	return g.recordAccess(ctx, what, func(tx *state.Tx) error {
 		invited, token := access.Close(tx, name), access.DropToken(tx, name)

@@ -91,11 +91,12 @@ func (g *Group) remove(ctx context.Context, id codec.RaftID, keepInvitation bool
 	if !ok || !config.Restricted {
 		return g.change(ctx, &codec.Remove{RaftID: id})
 	}
-	what := "removed " + string(m.Peer)
+	request, done := "asked to remove "+string(m.Peer), "removed "+string(m.Peer)
 	if name := m.Grant.Invitation; name != "" && !keepInvitation {
-		what += " and revoked the invitation " + name
+		revoked := " and revoked the invitation " + name
+		request, done = request+revoked, done+revoked
 	}
-	return g.changeAccess(ctx, m, &codec.Remove{RaftID: id}, what, func(tx *state.Tx) {
+	return g.changeAccess(ctx, m, &codec.Remove{RaftID: id}, request, done, func(tx *state.Tx) {
 		if keepInvitation {
 			access.Exclude(tx, m)
 		} else if m.Grant.Invitation != "" {

@@ -103,7 +103,7 @@ func TestRestrictedGroup(t *testing.T) {
 		what += first + " "
 	}
 	require.Equal(t, "restricted invited", what[:len("restricted invited")], "%v", changes)
-	require.Contains(t, what, "joins let revoked")
+	require.Contains(t, what, "joins asked let revoked")
 }
 
 // The streams and functions of a restricted group follow the rights.
@@ -223,4 +223,22 @@ func TestKeyChangesUnderWrites(t *testing.T) {
 	}
 
 	joining(t, logmesh.GroupConfig{Key: before}, c.addrs[:1], "key differs")
+}
+
+// restrictedAlone returns a restricted group with one member.
+func restrictedAlone(t *testing.T) (*cluster, *logmesh.Group) {
+	c := newCluster(t, 1)
+	require.NoError(t, c.group[0].Restrict(testContext(t)))
+	return c, c.group[0]
+}
+
+// The record has a change that failed as a request only.
+func TestAccessLogOfAFailedChange(t *testing.T) {
+	t.Parallel()
+	c, operator := restrictedAlone(t)
+	require.ErrorContains(t, operator.Remove(testContext(t), c.raftID(0)), "last voter")
+	changes, err := operator.AccessLog(testContext(t), 100)
+	require.NoError(t, err)
+	require.Contains(t, fmt.Sprint(changes), "asked to remove")
+	require.NotContains(t, fmt.Sprint(changes), "removed")
 }
