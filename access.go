@@ -207,7 +207,8 @@ func (g *Group) changeAndRecord(ctx context.Context, change codec.Message, what 
 }
 
 // Revoke ends an invitation, a token, or the permission of a removed member to return, which has the member's peer id as
-// its name. The nodes that came by an invitation stay: see RevokeNodes.
+// its name. For such a member it is Remove, which also ends the member's invitation.
+// The nodes that came by an invitation stay: see RevokeNodes.
 func (g *Group) Revoke(ctx context.Context, name string) error { return g.revoke(ctx, name, false) }
 
 // RevokeNodes is Revoke, and also removes the nodes that came by an invitation, one after the other. The errors are those
@@ -232,18 +233,26 @@ func (g *Group) revoke(ctx context.Context, name string, ended bool) error {
 	if ended {
 		what += " and asked to remove the nodes that came by it"
 	}
-	return g.recordAccess(ctx, what, func(tx *state.Tx) error {
+	var former []access.Return
+	err := g.recordAccess(ctx, what, func(tx *state.Tx) error {
 		invited, token := access.Close(tx, name), access.DropToken(tx, name)
-		found := invited || token || ended
-		for _, r := range access.Returns(tx, g.member.Ledger.LogID()) {
-			if string(r.Peer) == name || r.Peer.Short() == name {
-				found = access.KeepOut(tx, r.Peer) || found
-			}
-		}
-		if !found {
+		former = slices.DeleteFunc(g.formerMembers(tx), func(r access.Return) bool { return string(r.Peer) != name && r.Peer.Short() != name })
+		if !invited && !token && !ended {
 			return refuse("there is no invitation, no token and no removed member %s", name)
 		}
 		return nil
+	})
+	if len(former) > 0 && (err == nil || errors.As(err, new(*RefusedError))) {
+		return g.Remove(ctx, former[0].RaftID)
+	}
+	return err
+}
+
+// formerMembers lists the peers that are no members, and may return.
+func (g *Group) formerMembers(tx *state.Tx) []access.Return {
+	return slices.DeleteFunc(access.Returns(tx, g.member.Ledger.LogID()), func(r access.Return) bool {
+		_, member := g.configured(r.Peer)
+		return member
 	})
 }
 
@@ -370,7 +379,7 @@ func (g *Group) Access(ctx context.Context) (out Access, err error) {
 		for _, t := range access.Tokens(tx, log) {
 			out.Tokens = append(out.Tokens, status.Token{Name: t.Name, Right: t.Right, Until: t.Until})
 		}
-		for _, r := range access.Returns(tx, log) {
+		for _, r := range g.formerMembers(tx) {
 			out.Removed = append(out.Removed, status.RemovedMember{Peer: r.Peer, Right: r.Grant.Right, Invitation: r.Grant.Invitation, Until: r.Until})
 		}
 		return nil

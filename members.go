@@ -11,6 +11,7 @@ import (
 	"github.com/logmesh/logmesh/internal/engine/access"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/state"
+	"github.com/logmesh/logmesh/machine"
 	"github.com/logmesh/logmesh/p2p"
 )
 
@@ -77,7 +78,8 @@ func (e *UnknownMemberError) Error() string {
 // It is refused if too few of the voters that would be left are alive to go on.
 // The member is told, or learns it when it returns, and stops. It keeps the group
 // key, and with an empty directory it can join an open group again. In a restricted group, Remove first ends the
-// invitation by which the member came, because others could return by it: see RemoveOnly.
+// invitation by which the member came, because others could return by it: see RemoveOnly. A former member that may
+// return to a restricted group loses that permission, and its invitation ends, too.
 func (g *Group) Remove(ctx context.Context, id codec.RaftID) error { return g.remove(ctx, id, false) }
 
 // RemoveOnly is Remove, but the invitation by which the member came still admits others.
@@ -86,9 +88,11 @@ func (g *Group) RemoveOnly(ctx context.Context, id codec.RaftID) error {
 }
 
 func (g *Group) remove(ctx context.Context, id codec.RaftID, keepInvitation bool) error {
-	_, config := g.member.Ledger.RaftApplied()
-	m, ok := config.Member(id)
-	if !ok || !config.Restricted {
+	m, err := g.holder(ctx, id)
+	if err != nil {
+		return err
+	}
+	if m.Peer == "" {
 		return g.change(ctx, &codec.Remove{RaftID: id})
 	}
 	request, done := "asked to remove "+string(m.Peer), "removed "+string(m.Peer)
@@ -96,13 +100,42 @@ func (g *Group) remove(ctx context.Context, id codec.RaftID, keepInvitation bool
 		revoked := " and revoked the invitation " + name
 		request, done = request+revoked, done+revoked
 	}
-	return g.changeAccess(ctx, m, &codec.Remove{RaftID: id}, request, done, func(tx *state.Tx) {
+	keepOut := func(tx *state.Tx) {
+		tx.Forget(state.Absent, m.RaftID)
+		access.KeepOut(tx, m.Peer)
 		if keepInvitation {
 			access.Exclude(tx, m)
 		} else if m.Grant.Invitation != "" {
 			access.Close(tx, m.Grant.Invitation)
 		}
-	})
+	}
+	_, config := g.member.Ledger.RaftApplied()
+	_, member := config.Member(m.RaftID)
+	if _, listed := config.RemovedAt(m.RaftID); !member && !listed { // only the rows remember it
+		if err := g.recordAccess(ctx, done, func(tx *state.Tx) error { keepOut(tx); return nil }); err != nil {
+			return err
+		}
+		if m, member = g.configured(m.Peer); !member { // it may have returned meanwhile
+			return nil
+		}
+	}
+	return g.changeAccess(ctx, m, &codec.Remove{RaftID: m.RaftID}, request, done, keepOut)
+}
+
+// holder returns the present or former member that a raft id means in a restricted group, or a zero Member.
+func (g *Group) holder(ctx context.Context, id codec.RaftID) (codec.Member, error) {
+	_, config := g.member.Ledger.RaftApplied()
+	if !config.Restricted {
+		return codec.Member{}, nil
+	}
+	if m, ok := config.Member(id); ok {
+		return m, nil
+	}
+	if err := g.View(ctx, func(machine.View) error { return nil }); err != nil { // waits until the rows are up to date
+		return codec.Member{}, err
+	}
+	m, err := g.actors.Holder(ctx, id)
+	return m, g.withCause(err)
 }
 
 // Promote makes a standby a voter without waiting until one is needed. When the

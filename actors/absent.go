@@ -35,7 +35,7 @@ func (r *raftActor) removeAbsent() {
 			tx.Note(state.Absent, m.RaftID)
 			tx.Forget(state.Ephemeral, m.RaftID)
 			if r.core.Configuration().Restricted {
-				access.LetReturn(tx, r.ledger.LogID(), m.Peer, m.Granted())
+				access.LetReturn(tx, r.ledger.LogID(), m)
 			}
 		})
 	default:
@@ -94,7 +94,7 @@ func (r *raftActor) operatorRemoves(id codec.RaftID) bool {
 	if !r.appliedEarlier() || r.noting {
 		return false
 	}
-	m, _ := r.core.Configuration().Member(id)
+	m := r.holder(id)
 	returns := false
 	_ = r.guests.rows(func(tx *state.Tx) { _, _, returns = access.Returning(tx, r.ledger.LogID(), m.Peer) })
 	if !returns && !r.state.Known(state.Absent, id) {
@@ -105,6 +105,29 @@ func (r *raftActor) operatorRemoves(id codec.RaftID) bool {
 		access.KeepOut(tx, m.Peer)
 	})
 	return false
+}
+
+// holder implements Group.Holder.
+func (r *raftActor) holder(id codec.RaftID) (m codec.Member) {
+	if r.core == nil {
+		return m
+	}
+	config := r.core.Configuration()
+	if member, ok := config.Member(id); ok {
+		return member
+	}
+	peer := r.core.FormerPeer(id)
+	_ = r.guests.rows(func(tx *state.Tx) { // rows that cannot be read are reported elsewhere
+		for _, x := range access.Returns(tx, r.ledger.LogID()) {
+			if x.Peer == peer || peer == "" && x.RaftID == id {
+				peer, m = x.Peer, codec.Member{RaftID: x.RaftID, Peer: x.Peer, Role: codec.RoleObserver, Grant: x.Grant}
+			}
+		}
+	})
+	if member, ok := config.ByPeer(peer); ok {
+		return member
+	}
+	return m
 }
 
 // mayReturn answers a node that was removed under a raft id.

@@ -227,7 +227,8 @@ func TestReturnOnce(t *testing.T) {
 		leader := x.leader()
 		const gone = codec.PeerID("gone")
 		grant := codec.Grant{Right: codec.RightWrite}
-		commit(t, leader, func(tx *state.Tx) { access.LetReturn(tx, leader.cfg.Ledger.LogID(), gone, grant) })
+		former := codec.Member{RaftID: 76, Peer: gone, Role: codec.RoleObserver, Grant: grant}
+		commit(t, leader, func(tx *state.Tx) { access.LetReturn(tx, leader.cfg.Ledger.LogID(), former) })
 		join := &codec.Join{RaftID: 77, Role: codec.RoleObserver}
 		x.until("it joins", func() bool { return leader.Called(t.Context(), gone, join).Status == codec.CallOK })
 		m, _ := leader.view().Config.Member(77)
@@ -235,7 +236,7 @@ func TestReturnOnce(t *testing.T) {
 		leader.change(t, &codec.Remove{RaftID: 77})
 		require.Equal(t, codec.CallRefused, leader.Called(t.Context(), gone, &codec.Join{RaftID: 78, Role: codec.RoleObserver}).Status, "an operator has removed it")
 
-		commit(t, leader, func(tx *state.Tx) { access.LetReturn(tx, leader.cfg.Ledger.LogID(), gone, grant) })
+		commit(t, leader, func(tx *state.Tx) { access.LetReturn(tx, leader.cfg.Ledger.LogID(), former) })
 		join = &codec.Join{RaftID: 79, Role: codec.RoleObserver}
 		x.until("it joins again", func() bool { return leader.Called(t.Context(), gone, join).Status == codec.CallOK })
 		time.Sleep(time.Hour)
@@ -250,7 +251,7 @@ func TestOpenGroupAdmitsNobody(t *testing.T) {
 		x := newMesh(t, 0)
 		member := x.members[1]
 		let := func(tx *state.Tx) {
-			access.LetReturn(tx, member.cfg.Ledger.LogID(), "thief", codec.Grant{Right: codec.RightOperate})
+			access.LetReturn(tx, member.cfg.Ledger.LogID(), codec.Member{Peer: "thief", Role: codec.RoleStandby})
 		}
 		request, err := member.cfg.State.Request(time.Now(), let)
 		require.NoError(t, err)

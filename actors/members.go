@@ -59,6 +59,14 @@ func (g *Group) Change(ctx context.Context, m codec.Message) (config codec.Confi
 	}
 }
 
+// Holder returns the member that has or had a raft id in a restricted group. The member may have another id by now, or be
+// removed with the permission to return. It is zero if this node knows no such member.
+func (g *Group) Holder(ctx context.Context, id codec.RaftID) (codec.Member, error) {
+	return await(ctx, g, func(done func(codec.Member)) {
+		g.send(&g.consensus.env, run(func() { done(g.consensus.holder(id)) }))
+	})
+}
+
 // hasRemoved reports whether m asks for the removal of this node, and the node was removed. It
 // may learn that before the leader answers.
 func (g *Group) hasRemoved(m codec.Message) bool {

@@ -57,10 +57,11 @@ const (
 type admission struct{ Invitation, Peer string }
 
 type returning struct {
-	Grant codec.Grant
-	Until time.Time
-	Joins bool        // it has begun to join again
-	Log   codec.LogID // as in Invitation
+	RaftID codec.RaftID // under which it was removed
+	Grant  codec.Grant
+	Until  time.Time
+	Joins  bool        // it has begun to join again
+	Log    codec.LogID // as in Invitation
 }
 
 type changeKey struct {
@@ -223,16 +224,17 @@ const (
 
 // Return is a former member that may join again.
 type Return struct {
-	Peer  codec.PeerID
-	Grant codec.Grant // its right then
-	Until time.Time
+	Peer   codec.PeerID
+	RaftID codec.RaftID // under which it was removed
+	Grant  codec.Grant  // its right then
+	Until  time.Time
 }
 
 // Returns lists the members that were removed from a log because they were away, and may join again.
 func Returns(tx *state.Tx, log codec.LogID) (all []Return) {
 	returns.all(tx, returns.prefix(), func(peer string, r returning) bool {
 		if r.Log == log {
-			all = append(all, Return{codec.PeerID(peer), r.Grant, r.Until})
+			all = append(all, Return{codec.PeerID(peer), r.RaftID, r.Grant, r.Until})
 		}
 		return true
 	})
@@ -240,8 +242,8 @@ func Returns(tx *state.Tx, log codec.LogID) (all []Return) {
 }
 
 // LetReturn allows a member that is about to be removed for its absence to join again with its right.
-func LetReturn(tx *state.Tx, log codec.LogID, peer codec.PeerID, g codec.Grant) {
-	returns.set(tx, string(peer), returning{Grant: g, Until: tx.Now.Add(returnTime), Log: log}, returnTime)
+func LetReturn(tx *state.Tx, log codec.LogID, m codec.Member) {
+	returns.set(tx, string(m.Peer), returning{RaftID: m.RaftID, Grant: m.Granted(), Until: tx.Now.Add(returnTime), Log: log}, returnTime)
 }
 
 // Returning returns the right of a peer that LetReturn allows to join. joins reports whether BeginReturn was called for it.
@@ -252,17 +254,15 @@ func Returning(tx *state.Tx, log codec.LogID, peer codec.PeerID) (g codec.Grant,
 
 // BeginReturn leaves a peer that returns just the time to join: the permission is for one return.
 func BeginReturn(tx *state.Tx, log codec.LogID, peer codec.PeerID) {
-	if g, joins, ok := Returning(tx, log, peer); ok && !joins {
-		returns.set(tx, string(peer), returning{Grant: g, Until: tx.Now.Add(joinTime), Joins: true, Log: log}, joinTime)
+	if _, joins, ok := Returning(tx, log, peer); ok && !joins {
+		r, _ := returns.get(tx, string(peer))
+		r.Until, r.Joins = tx.Now.Add(joinTime), true
+		returns.set(tx, string(peer), r, joinTime)
 	}
 }
 
-// KeepOut undoes LetReturn. It returns false if there was nothing to undo.
-func KeepOut(tx *state.Tx, peer codec.PeerID) (found bool) {
-	_, found = tx.Get(returns.key(string(peer)))
-	tx.Delete(returns.key(string(peer)))
-	return found
-}
+// KeepOut undoes LetReturn.
+func KeepOut(tx *state.Tx, peer codec.PeerID) { tx.Delete(returns.key(string(peer))) }
 
 // Admits reports whether any rows give somebody a right. Before a group is restricted, there must be none.
 func Admits(tx *state.Tx) (found bool) {

@@ -114,7 +114,8 @@ func (a *app) accessRevoke() *cobra.Command {
 		Short: "End an invitation or a token",
 		Long: `End an invitation or a token. The nodes that came by an invitation stay, unless --nodes removes them too.
 
-A member that the group removed because it was away may return for 30 days. Its id as NAME ends that.`,
+A member that left, or was removed because it was away, may return for 30 days. Its id as NAME ends that, and the
+invitation by which it came.`,
 		Example: "  logmesh access revoke shop\n  logmesh access revoke web --nodes",
 		Args:    exactArgs("NAME"),
 	}, func(ctx context.Context, c *api.Client, args []string) error {

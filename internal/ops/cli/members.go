@@ -106,7 +106,7 @@ func find(all logmesh.Membership, name string) (logmesh.MemberStatus, error) {
 
 func (a *app) membersRemove() *cobra.Command {
 	var keep bool
-	cmd := a.changing(&cobra.Command{
+	cmd := a.request(&cobra.Command{
 		Use:   "remove PEER",
 		Short: "Remove a member from the group",
 		Long: `Remove a member from the group, whether it runs or not. The member learns of its removal, at the
@@ -114,16 +114,53 @@ latest when it returns, and stops. Its directory cannot be used for this group a
 transfers leadership. The leader refuses a removal that would leave too few running voters.
 
 The removed member still has the group key, so it can join an open group again with an empty directory. In a restricted
-group, the invitation by which it came ends, too, unless --keep-invitation is set.
+group, the invitation by which it came ends, too, unless --keep-invitation is set. There PEER can also be a former
+member that may still return.
 
 ` + peerHelp,
 		Example: "  logmesh members remove 4CswRw\n  logmesh members remove 12D3KooWAfBVdmphtMFPVq3GEpcg3QMiRbrwD9mpd6D6fc4CswRw --data node1",
-	}, func(ctx context.Context, c *api.Client, _ logmesh.Membership, m logmesh.MemberStatus) (string, error) {
-		_, err := c.Remove(ctx, m.RaftID, keep)
-		return fmt.Sprintf("removed %s, %v", m.Peer, m.Role), err
+		Args:    exactArgs("PEER"), ValidArgsFunction: a.completing(membersBegun),
+	}, func(ctx context.Context, c *api.Client, args []string) error {
+		all, err := c.Members(ctx)
+		if err != nil {
+			return err
+		}
+		m, err := find(all, args[0])
+		if err != nil {
+			return a.removeFormer(ctx, c, args[0], keep, err)
+		}
+		if _, err := c.Remove(ctx, m.RaftID, keep); err != nil {
+			return err
+		}
+		a.say("removed %s, %v", m.Peer, m.Role)
+		return nil
 	})
 	cmd.Flags().BoolVar(&keep, "keep-invitation", false, "other nodes can still come by the invitation by which the member came")
 	return cmd
+}
+
+// removeFormer ends the permission of a former member to return. It returns unknown if name means no such member.
+func (a *app) removeFormer(ctx context.Context, c *api.Client, name string, keepInvitation bool, unknown error) error {
+	access, err := c.Access(ctx)
+	if err != nil {
+		return unknown
+	}
+	all := logmesh.Membership{Members: access.Members} // the name must not fit a member, too
+	for _, r := range access.Removed {
+		all.Members = append(all.Members, logmesh.MemberStatus{Peer: r.Peer, Invitation: r.Invitation})
+	}
+	m, err := all.Find(name)
+	if err != nil {
+		return unknown
+	}
+	if keepInvitation && m.Invitation != "" {
+		return hinted(unknown, "it may return; without --keep-invitation, this command ends that, and the invitation %s", m.Invitation)
+	}
+	if _, err := c.ChangeAccess(ctx, "revoke", api.AccessRequest{Name: string(m.Peer)}); err != nil {
+		return err
+	}
+	a.say("removed %s, a former member", m.Peer)
+	return nil
 }
 
 func (a *app) membersPromote() *cobra.Command {

@@ -13,8 +13,10 @@ import (
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/access"
 	"github.com/logmesh/logmesh/internal/ops/kv"
 	"github.com/logmesh/logmesh/internal/testing/longtest"
+	"github.com/logmesh/logmesh/machine"
 	"github.com/logmesh/logmesh/mesh"
 )
 
@@ -241,4 +243,33 @@ func TestAccessLogOfAFailedChange(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, fmt.Sprint(changes), "asked to remove")
 	require.NotContains(t, fmt.Sprint(changes), "removed")
+}
+
+// An operator ends the permission of a former member to return, and its invitation.
+func TestRemoveFormerMember(t *testing.T) {
+	t.Parallel()
+	_, operator := restrictedAlone(t)
+	ctx := testContext(t)
+	stolen := codec.Member{RaftID: 77, Peer: "stolen", Role: codec.RoleObserver, Grant: codec.Grant{Invitation: "web"}}
+	for _, c := range []struct {
+		remove      func() error
+		invitations int
+	}{
+		{func() error { return operator.Remove(ctx, stolen.RaftID) }, 0},
+		{func() error { return operator.Revoke(ctx, "stolen") }, 0},
+		{func() error { return operator.RemoveOnly(ctx, stolen.RaftID) }, 1},
+	} {
+		_, err := operator.Invite(ctx, logmesh.Invitation{Name: "web", Nodes: logmesh.AnyNodes})
+		require.NoError(t, err)
+		require.NoError(t, operator.Update(ctx, func(tx *machine.Tx) error {
+			web, _ := access.Find(machine.StateTx(tx), "web")
+			access.LetReturn(machine.StateTx(tx), web.Log, stolen)
+			return nil
+		}))
+		require.NoError(t, c.remove())
+		now, err := operator.Access(ctx)
+		require.NoError(t, err)
+		require.Empty(t, now.Removed)
+		require.Len(t, now.Invitations, c.invitations)
+	}
 }
