@@ -2,6 +2,7 @@ package actors
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/logmesh/logmesh/codec"
@@ -17,9 +18,13 @@ import (
 // ephemeralEvery is how often a node checks that the group still knows whether the node is ephemeral.
 const ephemeralEvery = time.Minute
 
+// operatorLease is how long the leader of a restricted group writes no permission to return after a request that takes
+// rights away. Otherwise a member could save its right by leaving. The operator repeats the request until it is done.
+const operatorLease = 2 * time.Second
+
 // removeAbsent removes one member that is away for good, if there is one. The note has to be applied first.
 func (r *raftActor) removeAbsent() {
-	if r.noting || !r.appliedEarlier() {
+	if !r.mayLetReturn() {
 		return
 	}
 	noted := func(id codec.RaftID) bool { return r.state.Known(state.Absent, id) }
@@ -29,7 +34,7 @@ func (r *raftActor) removeAbsent() {
 	})
 	switch {
 	case !ok:
-	case !noted(m.RaftID):
+	case !noted(m.RaftID) || r.lacksReturn(m):
 		r.log.Info("a member is away for good, and is removed", "peer", m.Peer, "why", why)
 		r.write(func(tx *state.Tx) {
 			tx.Note(state.Absent, m.RaftID)
@@ -43,6 +48,81 @@ func (r *raftActor) removeAbsent() {
 			r.log.Debug("the absent member is not removed yet", "peer", m.Peer, "err", err)
 		}
 	}
+}
+
+// mayLetReturn reports whether this node can write a permission to return now.
+func (r *raftActor) mayLetReturn() bool {
+	return !r.noting && r.appliedEarlier() && !r.sched.Now().Before(r.returnsAfter)
+}
+
+// lacksReturn reports whether the group is restricted, and no row lets a member return with its present right.
+func (r *raftActor) lacksReturn(m codec.Member) (lacks bool) {
+	if r.core.Configuration().Restricted {
+		_ = r.guests.rows(func(tx *state.Tx) { lacks = !access.HasReturn(tx, r.ledger.LogID(), m) })
+	}
+	return lacks
+}
+
+// prepareLeave lets a member that leaves a restricted group return, unless it is ephemeral or an operator removes it. It
+// returns false while the permission is being written: ask again.
+func (r *raftActor) prepareLeave(peer codec.PeerID, id codec.RaftID) bool {
+	m, _ := r.core.Configuration().Member(id)
+	if r.leading == 0 || m.Peer != peer || m.Grant.Ephemeral || r.core.Leaving(id) || !r.lacksReturn(m) {
+		return true
+	}
+	if r.mayLetReturn() {
+		r.write(func(tx *state.Tx) { access.LetReturn(tx, r.ledger.LogID(), m) })
+	}
+	return false
+}
+
+// prepareChange writes or deletes the permissions to return that a change of the membership concerns. It returns why the
+// change has to wait, or an empty string.
+func (r *raftActor) prepareChange(peer codec.PeerID, change codec.Message) (wait string) {
+	config := r.core.Configuration()
+	switch q := change.(type) {
+	case *codec.Leave:
+		if !r.prepareLeave(peer, q.RaftID) {
+			return "the leader notes first that it may return"
+		}
+		return ""
+	case *codec.Revoke:
+		if r.leading != 0 && !r.prepareRevoke(q.Invitation) {
+			wait = "the invitation is being closed"
+		}
+	case *codec.Remove:
+		if sender, _ := config.ByPeer(peer); (config.Restricted || sender.Role == codec.RoleVoter) && !r.keepOut(q.RaftID) {
+			wait = "it is being removed"
+		}
+	case *codec.SetRight:
+		if _, member := config.Member(q.RaftID); member && config.Restricted && !r.keepOut(q.RaftID) {
+			wait = "its right is being changed"
+		}
+	}
+	if config.Restricted {
+		r.returnsAfter = r.sched.Now().Add(operatorLease)
+	}
+	return wait
+}
+
+// prepareRevoke keeps out the members that have left since their invitation was closed. It returns false while a node can
+// still come or return by the invitation: ask again.
+func (r *raftActor) prepareRevoke(invitation string) bool {
+	if r.noting || !r.isClosed(invitation) {
+		return false
+	}
+	var left []access.Return
+	_ = r.guests.rows(func(tx *state.Tx) { left = access.Returns(tx, r.ledger.LogID()) })
+	left = slices.DeleteFunc(left, func(x access.Return) bool { return x.Grant.Invitation != invitation })
+	if len(left) == 0 {
+		return true
+	}
+	r.write(func(tx *state.Tx) {
+		for _, x := range left {
+			access.KeepOut(tx, x.Peer)
+		}
+	})
+	return false
 }
 
 // appliedEarlier reports whether this node leads, and its rows have all that earlier leaders committed.
@@ -85,9 +165,9 @@ func (r *raftActor) noteEphemeral() {
 	}
 }
 
-// operatorRemoves makes sure that a member that an operator removes may not return. It returns false while the note
+// keepOut makes sure that a member may not return with a right that an operator takes. It returns false while the note
 // that would allow it is being deleted: ask again.
-func (r *raftActor) operatorRemoves(id codec.RaftID) bool {
+func (r *raftActor) keepOut(id codec.RaftID) bool {
 	if r.leading == 0 {
 		return true // the request fails
 	}

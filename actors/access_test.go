@@ -239,9 +239,8 @@ func TestReturnOnce(t *testing.T) {
 		commit(t, leader, func(tx *state.Tx) { access.LetReturn(tx, leader.cfg.Ledger.LogID(), former) })
 		join = &codec.Join{RaftID: 79, Role: codec.RoleObserver}
 		x.until("it joins again", func() bool { return leader.Called(t.Context(), gone, join).Status == codec.CallOK })
-		time.Sleep(time.Hour)
-		x.until("it leaves", func() bool { return leader.Called(t.Context(), gone, &codec.Leave{RaftID: 79}).Status == codec.CallOK })
-		require.Equal(t, codec.CallRefused, leader.Called(t.Context(), gone, &codec.Join{RaftID: 80, Role: codec.RoleObserver}).Status, "it has returned once")
+		time.Sleep(11 * time.Minute)
+		require.NotEmpty(t, leader.guests.entry(gone).refusal, "it has returned once")
 	})
 }
 
@@ -325,4 +324,48 @@ func TestRightsEnd(t *testing.T) {
 		require.ErrorIs(t, reader.Err(), ErrRemoved)
 		x.until("both have left", func() bool { return len(x.leader().view().Config.Members) == 3 })
 	})
+}
+
+// granted repeats a request of a peer until the leader has done it.
+func (x *mesh) granted(peer codec.PeerID, q codec.Message) {
+	x.t.Helper()
+	x.until("the request is done", func() bool { return x.leader().Called(x.t.Context(), peer, q).Status == codec.CallOK })
+}
+
+// A member that left returns with its right. It cannot save a right from an operator by leaving.
+func TestReturnAfterLeave(t *testing.T) {
+	const guest = codec.PeerID("guest")
+	for name, c := range map[string]struct {
+		change codec.Message
+		right  codec.Right
+	}{
+		"unchanged": {&codec.Restrict{}, codec.RightWrite},
+		"lowered":   {&codec.SetRight{RaftID: 77, Right: codec.RightRead}, codec.RightRead},
+		"removed":   {&codec.Remove{RaftID: 77}, 0},
+		"revoked":   {&codec.Revoke{Invitation: "web"}, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			x := newMesh(t, 0)
+			leader := x.leader()
+			leader.change(t, &codec.Restrict{})
+			m := codec.Member{RaftID: 76, Peer: guest, Role: codec.RoleObserver, Grant: codec.Grant{Invitation: "web"}}
+			commit(t, leader, func(tx *state.Tx) { access.LetReturn(tx, leader.cfg.Ledger.LogID(), m) })
+			x.granted(guest, &codec.Join{RaftID: 77, Role: codec.RoleObserver})
+			commit(t, leader, func(tx *state.Tx) { access.KeepOut(tx, guest) })
+
+			leave := &codec.Leave{RaftID: 77}
+			x.until(name, func() bool {
+				leader.Called(t.Context(), guest, leave)
+				time.Sleep(200 * time.Millisecond)
+				a := leader.Called(t.Context(), leader.id, c.change)
+				time.Sleep(200 * time.Millisecond)
+				return a.Status == codec.CallOK
+			})
+			x.granted(guest, leave)
+			join := &codec.Join{RaftID: 78, Role: codec.RoleObserver}
+			x.until("an answer", func() bool { return leader.Called(t.Context(), guest, join).Status != codec.CallUnavailable })
+			synctest.Wait()
+			require.Equal(t, c.right, leader.RightOf(guest), name)
+		})
+	}
 }

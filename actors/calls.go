@@ -57,15 +57,9 @@ func (r *raftActor) asked(m asked) {
 			m.reply(a)
 			return
 		}
-	case *codec.Revoke:
-		if r.leading != 0 && !r.isClosed(q.Invitation) {
-			m.reply(codec.Answer{Status: codec.CallUnavailable, Reason: "the invitation is being closed"})
-			return
-		}
-	case *codec.Remove:
-		config := r.core.Configuration()
-		if sender, _ := config.ByPeer(m.peer); (config.Restricted || sender.Role == codec.RoleVoter) && !r.operatorRemoves(q.RaftID) {
-			m.reply(codec.Answer{Status: codec.CallUnavailable, Reason: "it is being removed"})
+	case *codec.Leave, *codec.Remove, *codec.SetRight, *codec.Revoke:
+		if wait := r.prepareChange(m.peer, q); wait != "" {
+			m.reply(codec.Answer{Status: codec.CallUnavailable, Reason: wait})
 			return
 		}
 	}

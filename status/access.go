@@ -12,7 +12,7 @@ type Access struct {
 	Members     []MemberStatus `json:"members"`
 	Invitations []Invitation   `json:"invitations"`
 	Tokens      []Token        `json:"tokens"`
-	// Removed are the members that the group removed because they were away. They may return.
+	// Removed are the members that left, or that the group removed because they were away. They may return.
 	Removed []RemovedMember `json:"removed"`
 }
 

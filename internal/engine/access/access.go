@@ -45,7 +45,7 @@ const keepChanges = 365 * 24 * time.Hour
 type table[K, V any] string
 
 // The tables. An admission has the right that a node gets, by the name of the invitation and the peer. A return is the
-// same for a member that was removed because it was away.
+// same for a member that left, or was removed because it was away.
 const (
 	invitations table[string, Invitation]             = "invitations"
 	admissions  table[admission, codec.Grant]         = "admissions"
@@ -230,7 +230,7 @@ type Return struct {
 	Until  time.Time
 }
 
-// Returns lists the members that were removed from a log because they were away, and may join again.
+// Returns lists the members that left a log, or were removed because they were away, and may join again.
 func Returns(tx *state.Tx, log codec.LogID) (all []Return) {
 	returns.all(tx, returns.prefix(), func(peer string, r returning) bool {
 		if r.Log == log {
@@ -241,9 +241,15 @@ func Returns(tx *state.Tx, log codec.LogID) (all []Return) {
 	return all
 }
 
-// LetReturn allows a member that is about to be removed for its absence to join again with its right.
+// LetReturn allows a member that is about to be removed, but not by an operator, to join again with its right.
 func LetReturn(tx *state.Tx, log codec.LogID, m codec.Member) {
 	returns.set(tx, string(m.Peer), returning{RaftID: m.RaftID, Grant: m.Granted(), Until: tx.Now.Add(returnTime), Log: log}, returnTime)
+}
+
+// HasReturn reports whether LetReturn was called lately for a member, with its present raft id and right.
+func HasReturn(tx *state.Tx, log codec.LogID, m codec.Member) bool {
+	r, ok := returns.get(tx, string(m.Peer))
+	return ok && r.Log == log && r.RaftID == m.RaftID && r.Grant == m.Granted() && r.Until.Sub(tx.Now) > returnTime-time.Hour
 }
 
 // Returning returns the right of a peer that LetReturn allows to join. joins reports whether BeginReturn was called for it.

@@ -26,6 +26,9 @@ func (c *Core) Leave(id codec.RaftID) codec.Answer {
 	})
 }
 
+// Leaving reports whether this leader has accepted a request to remove a member.
+func (c *Core) Leaving(id codec.RaftID) bool { return c.leading() && c.isLeaving(id) }
+
 // Remove removes a live or dead member. A leader first transfers leadership, and
 // the next leader removes it. Remove refuses if the reachable voters would be no
 // majority of the remaining ones. A ready standby that replaces the member counts
