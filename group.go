@@ -65,7 +65,8 @@ const (
 // A node that was removed because it was away joins again as a new member. So does one that left,
 // if Config.Peers names peers. Join refuses the directory of a node that an operator removed with a
 // *RemovedError, and one that lost acknowledged entries with a *DamagedError. Recover can go
-// on from both. It refuses a directory of a newer program with a *FormatError.
+// on from both. It refuses a directory of a newer program with a *FormatError. If no leader says within
+// 30 s whether a removed node may return, the error also wraps ErrNoLeader: call Join again.
 func (n *Node) Join(ctx context.Context, cfg GroupConfig, machines ...*machine.Machine) (*Group, error) {
 	for _, t := range n.tickets {
 		if len(cfg.Key) == 0 && t.Group == cmp.Or(cfg.Name, DefaultGroup) {

@@ -199,11 +199,7 @@ func (g *Group) returns(ctx context.Context) (bool, error) {
 	if dir == "" {
 		return false, nil
 	}
-	if groupdir.HasLeft(dir, id) {
-		if len(g.node.dial) == 0 {
-			return false, nil // nobody has told it to join again
-		}
-	} else if may, err := g.mayReturn(ctx, id); !may {
+	if may, err := g.mayReturn(ctx, id, groupdir.HasLeft(dir, id)); !may {
 		return false, err
 	}
 	if err := g.member.Close(); err != nil {
@@ -216,11 +212,15 @@ func (g *Group) returns(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// mayReturn asks the leader whether the node was removed because it was away, and not by an operator.
-func (g *Group) mayReturn(ctx context.Context, id codec.RaftID) (bool, error) {
+// mayReturn reports whether the group takes this node back: the node has left or was removed because it was away, and a
+// restricted group admits it.
+func (g *Group) mayReturn(ctx context.Context, id codec.RaftID, left bool) (bool, error) {
 	_, config := g.member.Ledger.RaftApplied()
-	if len(g.node.dial) == 0 && len(config.Members) == 0 {
-		return false, nil
+	if len(g.node.dial) == 0 && (left || len(config.Members) == 0) {
+		return false, nil // nobody has told it to join again
+	}
+	if left && !config.Restricted {
+		return true, nil
 	}
 	// The handler of a group that is not started drops all messages.
 	idle := actors.New(actors.Config{Self: g.node.id, Group: g.id, Ledger: g.member.Ledger, Logger: g.node.log.With("group", g.cfg.Name)})
@@ -234,16 +234,37 @@ func (g *Group) mayReturn(ctx context.Context, id codec.RaftID) (bool, error) {
 	}
 	defer net.Close() //nolint:errcheck // it fails only if a method of the handler hangs, and those return at once
 	net.Know(config.Members)
+	a, err := g.askToReturn(ctx, net, id)
+	if a.Status == codec.CallRefused {
+		return false, &RefusedError{Reason: a.Reason}
+	}
+	return a.Status == codec.CallOK || left && a.Status == codec.CallRemoved, err
+}
+
+// askToReturn returns the leader's answer to a codec.Return, or an error that wraps ErrNoLeader. The answer is zero if
+// the leader may run an older program, which does not know the question and removes no member for its absence.
+func (g *Group) askToReturn(ctx context.Context, net *p2p.Group, id codec.RaftID) (codec.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, returnWait)
 	defer cancel()
+	invitation, older := g.invitation(), false
+	ask := func(peer PeerID) (codec.Answer, error) {
+		if version := net.Version(peer); version != 0 && version < codec.RestrictedVersion {
+			older = true
+		} else if invitation != nil {
+			if a, err := net.Call(ctx, peer, invitation); err != nil {
+				return a, err
+			}
+		}
+		return net.Call(ctx, peer, &codec.Return{RaftID: id})
+	}
 	for ctx.Err() == nil {
 		for _, peer := range net.Bonds() {
-			a, err := net.Call(ctx, peer, &codec.Return{RaftID: id})
+			a, err := ask(peer)
 			if err == nil && a.Status == codec.CallNotLeader && a.Leader != "" {
-				a, err = net.Call(ctx, a.Leader, &codec.Return{RaftID: id})
+				a, err = ask(a.Leader)
 			}
-			if err == nil && (a.Status == codec.CallOK || a.Status == codec.CallRemoved) {
-				return a.Status == codec.CallOK, nil
+			if err == nil && (a.Status == codec.CallOK || a.Status == codec.CallRemoved || a.Status == codec.CallRefused) {
+				return a, nil
 			}
 		}
 		select {
@@ -251,5 +272,8 @@ func (g *Group) mayReturn(ctx context.Context, id codec.RaftID) (bool, error) {
 		case <-time.After(returnRetry):
 		}
 	}
-	return false, nil
+	if older {
+		return codec.Answer{}, nil
+	}
+	return codec.Answer{}, fmt.Errorf("ask whether this node may return: %w", ErrNoLeader)
 }

@@ -210,14 +210,17 @@ func (r *raftActor) holder(id codec.RaftID) (m codec.Member) {
 	return m
 }
 
-// mayReturn answers a node that was removed under a raft id.
-func (r *raftActor) mayReturn(id codec.RaftID) codec.Answer {
-	_, member := r.core.Configuration().Member(id)
+// mayReturn answers a node that was removed under a raft id. CallRefused means that a restricted group would not admit it.
+func (r *raftActor) mayReturn(peer codec.PeerID, id codec.RaftID) codec.Answer {
+	config := r.core.Configuration()
+	_, member := config.Member(id)
 	switch {
 	case r.leading == 0:
 		return codec.Answer{Status: codec.CallNotLeader, Leader: r.core.LeaderPeer()}
 	case member || !r.appliedEarlier():
 		return codec.Answer{Status: codec.CallUnavailable, Reason: "the leader does not know about the removal yet"}
+	case r.guests.rightOf(config, peer) == 0:
+		return codec.Answer{Status: codec.CallRefused, Reason: r.guests.entry(peer).refusal}
 	case r.state.Known(state.Absent, id):
 		return codec.Answer{Status: codec.CallOK}
 	}

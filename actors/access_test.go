@@ -369,3 +369,20 @@ func TestReturnAfterLeave(t *testing.T) {
 		})
 	}
 }
+
+// The leader agrees to a return only if it would admit the node.
+func TestReturnNeedsAdmission(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := newMesh(t, 0).leader()
+		m := codec.Member{RaftID: 77, Peer: "gone", Role: codec.RoleObserver}
+		ask := func() codec.CallStatus {
+			return leader.Called(t.Context(), m.Peer, &codec.Return{RaftID: m.RaftID}).Status
+		}
+		commit(t, leader, func(tx *state.Tx) { tx.Note(state.Absent, m.RaftID) })
+		require.Equal(t, codec.CallOK, ask())
+		leader.change(t, &codec.Restrict{})
+		require.Equal(t, codec.CallRefused, ask())
+		commit(t, leader, func(tx *state.Tx) { access.LetReturn(tx, leader.cfg.Ledger.LogID(), m) })
+		require.Equal(t, codec.CallOK, ask())
+	})
+}

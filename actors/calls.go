@@ -50,7 +50,7 @@ func (r *raftActor) asked(m asked) {
 		r.requested(execute{peer: m.peer, commands: q.Commands, reply: m.reply})
 		return
 	case *codec.Return:
-		m.reply(r.mayReturn(q.RaftID))
+		m.reply(r.mayReturn(m.peer, q.RaftID))
 		return
 	case *codec.Restrict:
 		if a := r.mayRestrict(); a.Status != 0 {

@@ -141,7 +141,7 @@ func (a *app) serve(ctx context.Context, dir *dataDir, p plan) (err error) {
 		if err == nil {
 			return nil
 		}
-		if stopped != nil && errors.Is(err, logmesh.ErrRemoved) && !errors.Is(err, errGroupStopped) {
+		if stopped != nil && errors.Is(err, logmesh.ErrRemoved) && !errors.Is(err, errGroupStopped) && !errors.Is(err, logmesh.ErrNoLeader) {
 			return p.explain(stopped) // Join says that the node may not return
 		}
 		var damaged *logmesh.DamagedError

@@ -273,3 +273,31 @@ func TestRemoveFormerMember(t *testing.T) {
 		require.Len(t, now.Invitations, c.invitations)
 	}
 }
+
+// A node that left a restricted group returns if the leader agrees. Otherwise its directory stays.
+func TestReturnToARestrictedGroup(t *testing.T) {
+	t.Parallel()
+	c, operator := restrictedAlone(t)
+	ctx := testContext(t)
+	ticket, err := operator.Invite(ctx, logmesh.Invitation{Name: "web"})
+	require.NoError(t, err)
+	reader := c.invite(ticket, logmesh.GroupConfig{})
+	reader.online(t)
+	require.NoError(t, operator.Revoke(ctx, "web"))
+	require.NoError(t, reader.group.Leave(ctx))
+	join := func(ctx context.Context) (err error) {
+		reader.group, err = reader.Join(ctx, logmesh.GroupConfig{}, kv.Machine)
+		return err
+	}
+	over, cancel := context.WithCancel(ctx)
+	cancel()
+	require.ErrorIs(t, join(over), logmesh.ErrNoLeader)
+	require.NoError(t, join(ctx))
+	id := reader.online(t).RaftID
+
+	require.NoError(t, reader.group.Leave(ctx))
+	require.NoError(t, operator.Remove(ctx, id))
+	err = join(ctx)
+	require.ErrorIs(t, err, logmesh.ErrRemoved)
+	require.ErrorContains(t, err, "no valid invitation")
+}
