@@ -201,7 +201,7 @@ func (g *Group) Know(members []codec.Member) {
 			g.net.host.ConnManager().Unprotect(p, g.tag())
 		}
 		right, _ := g.rightOf(l.name)
-		if l.bond != nil && right < min(l.right, codec.RightWrite) {
+		if l.bond != nil && right < l.right {
 			g.endLocked(l) // with all its streams. The next bond has the new right
 		}
 		l.right = right
