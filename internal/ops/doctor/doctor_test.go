@@ -297,3 +297,10 @@ func TestProbes(t *testing.T) {
 	require.Positive(t, files)
 	require.Error(t, p.Dial(t.Context(), "tcp", "127.0.0.1:1"))
 }
+
+// Neither another address nor a ticket helps a node that a full group refuses.
+func TestFullGroup(t *testing.T) {
+	s, n := healthy(t)
+	n.status.Phase, n.status.Detail = logmesh.PhaseJoining, "the group refuses to add this node: the group is full, 256 members"
+	require.Contains(t, fmt.Sprint(Examine(t.Context(), s)), "make room")
+}

@@ -49,6 +49,11 @@ func phase(f *findings, st logmesh.Status) {
 	case logmesh.PhaseStopped, logmesh.PhaseRemoved:
 		f.fault(check, "start it again, or see `logmesh status`", "%s: %s", st.Phase, st.Error)
 	case logmesh.PhaseJoining:
+		if strings.Contains(st.Detail, "the group is full") {
+			f.warn(check, "make room with `logmesh members remove` on a voter; the group itself removes a standby or observer that is away for an hour",
+				"%s: %s", st.Phase, st.Detail)
+			return
+		}
 		if st.Restricted && !slices.ContainsFunc(st.Members, func(m logmesh.MemberStatus) bool { return m.Self }) {
 			f.warn(check, "start it with a ticket that admits it: an operator makes one with `logmesh ticket --right read`; `logmesh access` lists those that are valid",
 				"%s: %s", st.Phase, st.Detail)
