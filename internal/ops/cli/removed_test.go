@@ -9,10 +9,10 @@ import (
 	"github.com/logmesh/logmesh"
 )
 
-// A removed node that reaches no leader does not end with exitRemoved, so that its supervisor starts it again.
+// A removed node that reaches no leader at its start ends with exitRemoved, which scripts rely on.
 func TestRemovedWithoutALeader(t *testing.T) {
 	var p plan
 	removed := &logmesh.RemovedError{Index: 9}
 	require.ErrorIs(t, p.explain(removed), logmesh.ErrRemoved)
-	require.NotErrorIs(t, p.explain(errors.Join(removed, logmesh.ErrNoLeader)), logmesh.ErrRemoved)
+	require.ErrorIs(t, p.explain(errors.Join(removed, logmesh.ErrNoLeader)), logmesh.ErrRemoved)
 }

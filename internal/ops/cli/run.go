@@ -141,13 +141,14 @@ func (a *app) serve(ctx context.Context, dir *dataDir, p plan) (err error) {
 		if err == nil {
 			return nil
 		}
-		if stopped != nil && errors.Is(err, logmesh.ErrRemoved) && !errors.Is(err, errGroupStopped) && !errors.Is(err, logmesh.ErrNoLeader) {
-			return p.explain(stopped) // Join says that the node may not return
-		}
 		var damaged *logmesh.DamagedError
 		switch {
 		case errors.Is(err, errGroupStopped) && errors.Is(err, logmesh.ErrRemoved):
 			stopped = err
+		case stopped != nil && errors.Is(err, logmesh.ErrNoLeader): // supervisors do not start a removed node again
+			a.say("this node was removed, and waits for a leader that says whether it may return")
+		case stopped != nil && errors.Is(err, logmesh.ErrRemoved):
+			return p.explain(stopped) // Join says that the node may not return
 		case errors.As(err, &damaged) && damaged.Repairable && repairs < maxRepairs:
 			repairs++
 			a.say("%v", damaged.Cause)

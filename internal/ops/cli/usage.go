@@ -190,9 +190,8 @@ func (p plan) explain(err error) error {
 	var removed *logmesh.RemovedError
 	var damaged *logmesh.DamagedError
 	switch {
-	case errors.As(err, &removed) && errors.Is(err, logmesh.ErrNoLeader): // not exitRemoved, after which supervisors give up
-		undecided := fmt.Errorf("this node was removed from the group, at index %d, and no leader says whether it may return", removed.Index)
-		return hinted(undecided, "start it again when the group has a leader; %s", p.recovery())
+	case errors.As(err, &removed) && errors.Is(err, logmesh.ErrNoLeader):
+		return hinted(removed, "no leader says whether it may return: start it again when the group has one, or %s; %s", comeBack(removed.Dir), p.recovery())
 	case errors.As(err, &removed):
 		return hinted(err, "%s; %s", comeBack(removed.Dir), p.recovery())
 	case errors.As(err, &foreign):
