@@ -78,6 +78,8 @@ func TestKeys(t *testing.T) {
 		time.Sleep(2 * time.Minute) // in a bubble
 		require.Equal(t, " false", get("brief"))
 		require.ErrorContains(t, c.Put(ctx, "\xff", nil), "not UTF-8")
+		_, _, err := client.Table[string, string]{Machine: "logmesh", Name: "kv"}.Get(ctx, c, "empty")
+		require.ErrorContains(t, err, "use client.KV")
 		require.ErrorContains(t, c.Put(ctx, "", nil), "empty")
 	})
 }
@@ -171,7 +173,9 @@ func TestErrors(t *testing.T) {
 		require.ErrorContains(t, err, "node:2: connection refused")
 
 		g.set(down, lossy, down)
-		require.ErrorIs(t, c.Put(ctx, "a", nil), client.ErrUnknownOutcome)
+		err = c.Put(ctx, "a", nil)
+		require.ErrorIs(t, err, client.ErrUnknownOutcome)
+		require.NotErrorIs(t, err, client.ErrUnavailable)
 
 		g.set(lossy, lossy)
 		_, err = client.Call[int](ctx, c, "shop.count", -1)
@@ -181,7 +185,9 @@ func TestErrors(t *testing.T) {
 		g.set(down)
 		began := time.Now()
 		require.ErrorIs(t, g.client(client.Config{}).Put(ctx, "a", nil), client.ErrUnauthorized)
+		require.Less(t, time.Since(began), 2*time.Second)
 		g.set()
+		began = time.Now()
 		_, err = client.Call[int](ctx, c, "shop.none", 0)
 		require.ErrorContains(t, err, "has no procedure")
 		require.Zero(t, time.Since(began))

@@ -64,7 +64,7 @@ func (c *Client) write(ctx context.Context, path string, body []byte, out any) e
 	if err == nil || unanswered.Load() == 0 || errors.Is(err, ErrCondition) || errors.Is(err, ErrRejected) { // the group keeps these answers
 		return err
 	}
-	return fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
+	return errors.Join(fmt.Errorf("%w: %s", ErrUnknownOutcome, err.Error()), ctx.Err()) // not ErrUnavailable, after which callers try again
 }
 
 func codeOf(err error) Code {
@@ -81,7 +81,8 @@ var (
 	refusalCodes = []Code{"unauthorized", "denied", "forbidden", "not_found", "type_unknown"}
 )
 
-// failover calls attempt for one node after the other, until one answers, all refuse, or the time is up.
+// failover calls attempt for one node after the other, until one answers, all refuse, or the time is up. If most nodes
+// refuse, the others have only some rounds to answer.
 func (c *Client) failover(ctx context.Context, attempt func(context.Context, *node) error) error {
 	timeout := defaultTimeout
 	if _, ok := ctx.Deadline(); ok {
@@ -113,7 +114,7 @@ func (c *Client) failover(ctx context.Context, attempt func(context.Context, *no
 				failures[at] = fmt.Sprintf("; %s: %v", c.nodes[at].Name, err)
 			}
 		}
-		if len(refusals) == len(c.nodes) || len(refusals) > len(c.nodes)/2 && errors.Is(refusals[0], ErrUnauthorized) {
+		if len(refusals) == len(c.nodes) || len(refusals) > len(c.nodes)/2 && backoff == maxBackoff {
 			return explain(refusals[0])
 		}
 		if time.Since(began) > wait/2 { // the nodes may need more time

@@ -15,6 +15,7 @@ import (
 )
 
 // Table selects rows of a table with keys of type K and values of type V. A table that was never written has no rows.
+// Use the program's types: a string in place of []byte gets base64.
 type Table[K comparable, V any] struct {
 	Machine, Name string
 	// Of has the collection's own keys, if the program gave it some.
@@ -109,6 +110,9 @@ type record struct {
 // selection returns the selection with some parameters, whose values are keys.
 func (t Table[K, V]) selection(keys map[string]any) (s selection, err error) {
 	s.query = url.Values{"machine": {t.Machine}, "table": {t.Name}}
+	if kv := KV(); t.Machine == kv.Machine && t.Name == kv.Name && reflect.TypeFor[V]().Kind() == reflect.String {
+		return s, errors.New("the values of the key-value map are bytes: use client.KV")
+	}
 	if s.keys, err = value.NewKeyConverter(reflect.TypeFor[K]()); err != nil {
 		return s, err
 	}

@@ -9,6 +9,8 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/logmesh/logmesh/internal/ops/api/transport"
@@ -22,7 +24,7 @@ const (
 	Reset   Kind = "reset"  // forget all rows: they follow
 	Updated Kind = "row"    // a row is new or has a new value. Values in between may be left out
 	Deleted Kind = "delete" // a key has no row any more
-	Ready   Kind = "ready"  // all rows have come
+	Ready   Kind = "ready"  // all rows have come. It may come again at any time
 )
 
 // Change is an event of Watch.
@@ -46,6 +48,7 @@ func (c Change[K, V]) Apply(rows map[K]V) {
 
 // Watch yields Reset, all rows and Ready, and then each change until ctx ends. If its node fails, Watch resumes at another
 // one. It then yields what has changed meanwhile, or Reset and all rows, and Ready again. A change may come twice.
+// Nodes send a sign of life every 15 seconds, so Watch leaves a silent node after that time and Config.Failover.
 //
 // Watch yields ErrUnavailable after each 30 seconds in which no node answers, and goes on if the loop does. Other errors end
 // the sequence, and the last is that of ctx.
@@ -90,6 +93,9 @@ func (c *Client) events(ctx context.Context, query url.Values) iter.Seq2[transpo
 				if err != nil {
 					return true
 				}
+				digits, _, _ := strings.Cut(e.ID, "-")
+				index, _ := strconv.ParseUint(digits, 10, 64) // 0 before the first Ready
+				c.advance(index)
 				if last = e.ID; !yield(e, nil) {
 					return false
 				}

@@ -23,7 +23,7 @@ func (c *Client) Put(ctx context.Context, key string, value []byte) error {
 func (c *Client) Delete(ctx context.Context, key string) error { return c.Commit(ctx, Delete(key)) }
 
 // Commit makes all changes together if all conditions hold. Otherwise it returns ErrCondition. Keys and values may have
-// 1 MiB together.
+// 1 MiB together, and each key may have one change.
 func (c *Client) Commit(ctx context.Context, ops ...Op) error {
 	lists := map[string][]any{}
 	for _, op := range ops {

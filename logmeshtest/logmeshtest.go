@@ -141,6 +141,9 @@ func (g *Group) Lead(i int) {
 	x := g.nodes[i]
 	m, err := x.group.Members().Find(string(x.ID()))
 	g.check(i, err)
+	if x.dead || m.Role != codec.RoleVoter {
+		g.t.Fatalf("node %d cannot lead: it is killed, or no voter", i)
+	}
 	for x.group.Status().Leader != x.ID() {
 		err := x.group.Transfer(ctx, m.RaftID) // it is refused while the node is behind
 		select {

@@ -1,7 +1,7 @@
 """Writes, calls, reads and watches a group: python3 client.py [http://127.0.0.1:6171 ...]. LOGMESH_TOKEN may have a token."""
 import base64, contextlib, http.client, itertools, json, os, sys, time, urllib.error, urllib.request, uuid
 
-nodes = itertools.cycle(sys.argv[1:] or ["http://127.0.0.1:6171"])
+nodes = itertools.cycle(a if "://" in a else "http://" + a for a in sys.argv[1:] or ["127.0.0.1:6171"])
 
 def ask(path, body=None, last="", read=json.load):
     """Asks one node after the other. With the same Idempotency-Key, a repeated write counts once."""
@@ -14,6 +14,7 @@ def ask(path, body=None, last="", read=json.load):
         except (OSError, http.client.HTTPException) as e:
             if isinstance(e, urllib.error.HTTPError) and e.code < 500:
                 sys.exit(e.read().decode())
+            print("trying the next node:", e, file=sys.stderr)
             time.sleep(0.25)
     sys.exit("no node answers: start one with `logmesh run`, or name the addresses")
 

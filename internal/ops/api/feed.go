@@ -47,7 +47,7 @@ type part struct {
 const (
 	maxPart   = 64 << 10 // of the values in a part
 	maxParts  = 1 << 20  // of the events that a feed keeps
-	userShare = 16 << 10 // of these events, for each watcher: so many feeds need no more than a few
+	userShare = 16 << 10 // of the events that a feed keeps for each watcher
 )
 
 // checkEvery is the time after which a feed reads again although its range has not changed. So its index stays among

@@ -52,8 +52,8 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request) (*http.Reques
 		r.Header.Set("Authorization", authorization)
 	}
 	scheme, given, ok := strings.Cut(r.Header.Get("Authorization"), " ")
-	ok, given = ok && strings.EqualFold(scheme, "Bearer"), strings.TrimLeft(given, " ") // RFC 9110, section 11.1
-	if ok && strings.HasPrefix(given, access.TokenPrefix) && s.node.Access != nil {
+	ok, given = ok && strings.EqualFold(scheme, "Bearer"), strings.TrimLeft(given, " ")                     // RFC 9110, section 11.1
+	if ok && strings.HasPrefix(strings.TrimLeft(given, `"'`), access.TokenPrefix) && s.node.Access != nil { // with quotes it is refused, not ignored
 		name, right, valid := s.node.Access.TokenRight(given)
 		if !valid {
 			s.challenge(w, r, `, error="invalid_token"`)

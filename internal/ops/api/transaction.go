@@ -71,6 +71,14 @@ func (c *Condition) holds(v machine.View) bool {
 	return ok && ETag(data) == c.ETag
 }
 
+// failure returns the error for a condition that does not hold.
+func (c *Condition) failure() error {
+	if c.Exists != nil && !*c.Exists {
+		return fail(CodePrecondition, "nothing was changed", "%q exists already", c.Key)
+	}
+	return ErrSwapped(c.Key)
+}
+
 // maxConditions limits the conditions of a transaction: each may search all recent changes.
 const maxConditions = 256
 
@@ -137,7 +145,7 @@ func (s *Server) transaction(w http.ResponseWriter, r *http.Request, body []byte
 	_, err = s.once(r.Context(), id, request, func(tx *machine.Tx) ([]byte, error) {
 		for i := range t.If {
 			if !t.If[i].holds(tx) {
-				return nil, ErrSwapped(t.If[i].Key)
+				return nil, t.If[i].failure()
 			}
 		}
 		for _, x := range t.Set {

@@ -155,6 +155,11 @@ func (s *Server) catchUp(st *stream, f *feed, c collection, at codec.Index) (cod
 		if err != nil || p.last == at {
 			return at, err
 		}
+		select {
+		case <-f.done:
+			return at, context.Canceled
+		default:
+		}
 	}
 }
 
