@@ -330,7 +330,11 @@ func (w *World) lastWrites() {
 					return
 				}
 				o.kind, u.latest = opStrong, 0
-				u.read(m, o, func() { waiting[p] = u.latest == 0 })
+				u.read(m, o, func() {
+					if waiting[p] = u.latest == 0; waiting[p] {
+						p.after(time.Second, try) // after a recovery, messages still get lost and members crash
+					}
+				})
 			})
 		}
 		waiting[p] = true
