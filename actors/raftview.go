@@ -68,6 +68,9 @@ func (r *raftActor) Publish() {
 	}
 }
 
+// relayTime is how long a voter passes on the group's time after it has heard it.
+const relayTime = 10 * time.Second
+
 // sendProgress reports this node's progress to the other members each second. The leader
 // uses the reports. The others show them.
 func (r *raftActor) sendProgress() {
@@ -84,13 +87,18 @@ func (r *raftActor) sendProgress() {
 	if v := r.replayView(); v != nil {
 		p.MachineApplied, p.Digest = v.applied, v.block
 	}
-	if r.leading != 0 {
-		p.Time = r.state.Estimate(now)
-	}
 	own, _ := config.Member(r.ledger.RaftID())
+	timed := *p
+	timed.Time = r.state.Estimate(now)
+	// A voter that has just started may win an election before a leader has told it the time. So other voters pass it on.
+	relays := own.Role == codec.RoleVoter && now.Sub(r.state.LeaderTime()) < relayTime
 	for _, m := range config.Members {
 		if m.RaftID != r.ledger.RaftID() && !distant(config, own.Role, m) {
-			r.network.SendRaft(m.Peer, r.ledger.RaftID(), m.RaftID, p, true)
+			report := p
+			if r.leading != 0 || relays && r.network.Version(m.Peer) >= codec.RestrictedVersion {
+				report = &timed
+			}
+			r.network.SendRaft(m.Peer, r.ledger.RaftID(), m.RaftID, report, true)
 		}
 	}
 }
@@ -109,8 +117,8 @@ func (r *raftActor) progressed(peer codec.PeerID, from codec.RaftID, p codec.Pro
 		return
 	}
 	r.core.Progressed(from, p)
-	if peer == r.leader || r.leader == "" && sender.Role == codec.RoleVoter { // only a leader tells the time
-		r.state.Heard(p.Time, r.sched.Now())
+	if peer == r.leader || sender.Role == codec.RoleVoter && r.state.LeaderTime().IsZero() {
+		r.state.Heard(p.Time, p.MachineApplied, r.sched.Now())
 	}
 	reports := map[codec.RaftID]report{}
 	for id, old := range r.reports {

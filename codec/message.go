@@ -96,7 +96,7 @@ type (
 		RaftApplied     Index       `cbor:"3,keyasint"`
 		MachineApplied  Index       `cbor:"4,keyasint"`
 		Digest          BlockDigest `cbor:"5,keyasint"`
-		Time            int64       `cbor:"6,keyasint"` // the group's time, in Unix nanoseconds, if the sender leads; else 0
+		Time            int64       `cbor:"6,keyasint"` // the group's time, in Unix nanoseconds, if the sender leads or passes it on; else 0
 	}
 )
 

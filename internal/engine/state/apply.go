@@ -117,7 +117,7 @@ func (s *State) renew(c *commit) error {
 	old := s.view
 	s.view = view
 	if old != nil && c.at.Version != old.At.Version {
-		s.clock.heard(c.at.Time, c.now)
+		s.clock.applied(c)
 	}
 	for i := range c.changes {
 		s.recent.add(c.changes[i])

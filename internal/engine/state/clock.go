@@ -1,6 +1,10 @@
 package state
 
-import "time"
+import (
+	"time"
+
+	"github.com/logmesh/logmesh/codec"
+)
 
 // leaderClock makes the group's time while this node leads. It continues from the last
 // entry, so that it never goes back, and approaches this node's clock by one percent. So a
@@ -32,7 +36,7 @@ func (c *leaderClock) now(s *State, local time.Time) int64 {
 	own := local.UnixNano()
 	if c.local.IsZero() {
 		c.group, c.local = s.Estimate(local), local
-		heard, first := s.leaderTime(), c.group == 0
+		heard, first := s.LeaderTime(), c.group == 0
 		if !heard.IsZero() && c.led.After(heard) { // a leader tells itself nothing
 			heard = c.led
 		}
@@ -54,3 +58,36 @@ func (c *leaderClock) now(s *State, local time.Time) int64 {
 
 // holds reports whether rows do not expire yet.
 func (c *leaderClock) holds(local time.Time) bool { return local.Before(c.hold) }
+
+// clock estimates the group's time on one node, from the newest entry.
+type clock struct {
+	group      int64       // the group's time, in Unix nanoseconds, …
+	local      time.Time   // … when this node's clock showed this
+	index      codec.Index // the estimate includes the entries up to it
+	shown      int64       // views have this time already
+	fromLeader time.Time   // see State.LeaderTime
+}
+
+func (c *clock) set(group int64, index codec.Index, local time.Time) {
+	c.group, c.index, c.local = group, index, local
+}
+
+// applied records the time of the newest entry. The estimate may then go back: if this node leads next, it must not be
+// ahead of that entry's leader, or rows would expire early. An entry that the estimate includes says nothing new:
+// this node has just started, heard the leader, and now applies what it missed.
+func (c *clock) applied(done *commit) {
+	index := done.at.Index
+	if n := len(done.changes); n > 0 && done.changes[n-1].version == done.at.Version { // later entries have no time
+		index = done.changes[n-1].index
+	}
+	if index > c.index || done.at.Time > c.group {
+		c.set(done.at.Time, index, done.now)
+	}
+}
+
+func (c *clock) now(local time.Time) int64 {
+	if c.local.IsZero() {
+		return c.group
+	}
+	return c.group + max(0, int64(local.Sub(c.local)))
+}

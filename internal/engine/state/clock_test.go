@@ -61,7 +61,7 @@ func (p *pair) set(d time.Duration) {
 	p.run(x, p.now, codec.AppendCommand(nil, codec.Command{Session: 2, Seq: 1, Low: 1, Payload: (&state.Request{Procedure: "p"}).Append(nil)}))
 	require.True(p.t, p.has())
 	p.now = p.now.Add(time.Second)
-	p.right.Heard(p.left.Estimate(p.now), p.now.Add(p.ahead)) // a heartbeat
+	p.right.Heard(p.left.Estimate(p.now), p.left.At().Index, p.now.Add(p.ahead)) // a heartbeat
 }
 
 func (p *pair) has() bool {
@@ -96,7 +96,7 @@ func TestTimeOfMissedEntries(t *testing.T) {
 	b.Run(nil)
 	missed, _ := x.End(b)
 	p.now = p.now.Add(time.Minute)
-	p.right.Heard(p.now.UnixNano(), p.now)
+	p.right.Heard(p.now.UnixNano(), 3, p.now)
 	require.NoError(t, p.right.Apply(p.now, []codec.Entry{{Index: 3, Term: 1, Kind: codec.KindCommand, Data: missed[0]}}, nil))
 	require.Equal(t, p.now.UnixNano(), p.right.Estimate(p.now))
 }
@@ -139,4 +139,20 @@ func TestExpiryWithTheSameLeader(t *testing.T) {
 			require.False(t, p.has(), "the row for 10 s is there after 12 s")
 		}
 	}
+}
+
+// A leader's clock falls behind the time that it told, because it applies an old entry. The next leader follows its entries.
+func TestExpiryAfterALeaderFellBehind(t *testing.T) {
+	p := newPair(t, 0)
+	told := p.now.Add(5 * time.Second).UnixNano()
+	p.right.Heard(told, 2, p.now)
+	p.set(3 * time.Second)
+	p.right.Heard(told, 2, p.now) // a late message
+	x := state.NewExecutor(p.right, nil)
+	x.Lead(2, p.right.At().Index)
+	p.run(x, p.now)
+	require.True(t, p.has(), "the row for 3 s is gone after 1 s")
+	p.now = p.now.Add(3 * time.Second)
+	p.run(x, p.now)
+	require.False(t, p.has())
 }

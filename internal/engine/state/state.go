@@ -265,23 +265,23 @@ func (s *State) Now(local time.Time) time.Time {
 	return s.now(local)
 }
 
-// Heard takes notice of the group's time on the leader, in Unix nanoseconds. Without it, a node that
-// has started since the last entry does not know how old that is. A time far ahead of this node's clock
-// is ignored. Any goroutine may call it.
-func (s *State) Heard(group int64, local time.Time) {
+// Heard takes notice of the group's time on another voter, in Unix nanoseconds, which had applied the entries up to an
+// index. Without it, a node that has started since the last entry does not know how old that is. A time far ahead of this
+// node's clock is ignored. Any goroutine may call it.
+func (s *State) Heard(group int64, applied codec.Index, local time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if group == 0 || group > local.Add(maxGap).UnixNano() {
 		return
 	}
 	s.clock.fromLeader = local
-	if group > s.clock.now(local) {
-		s.clock.heard(group, local)
+	if group > s.clock.now(local) && applied >= s.clock.index {
+		s.clock.set(group, applied, local)
 	}
 }
 
-// leaderTime returns when a leader last sent the group's time, or zero if none has since the start.
-func (s *State) leaderTime() time.Time {
+// LeaderTime returns when a leader last sent the group's time, or zero if none has since the start.
+func (s *State) LeaderTime() time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.clock.fromLeader
@@ -374,28 +374,4 @@ func (s *State) end(do func(Store) error) error {
 		return errors.Join(c.err, do(s.store))
 	}
 	return do(s.store)
-}
-
-// clock estimates the group's time on one node, from the newest entry.
-type clock struct {
-	group      int64     // the group's time, in Unix nanoseconds, …
-	local      time.Time // … when this node's clock showed this
-	shown      int64     // views have this time already
-	fromLeader time.Time // see State.leaderTime
-}
-
-// heard records the time of the newest entry. The estimate may then go back: if this node
-// leads next, it must not be ahead of the others. An entry from before the last call says nothing new:
-// this node has just started, heard the leader, and now applies what it missed.
-func (c *clock) heard(group int64, local time.Time) {
-	if group >= c.group {
-		c.group, c.local = group, local
-	}
-}
-
-func (c *clock) now(local time.Time) int64 {
-	if c.local.IsZero() {
-		return c.group
-	}
-	return c.group + max(0, int64(local.Sub(c.local)))
 }
