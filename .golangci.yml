@@ -87,4 +87,4 @@ issues:
   max-same-issues: 0
 
 run:
-  timeout: 8m
+  timeout: 20m
