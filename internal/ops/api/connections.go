@@ -243,7 +243,7 @@ const (
 // slots limits the number of requests and the memory that they use.
 type slots struct {
 	asked  chan struct{} // has a token for each request that is handled or waits for that
-	active chan struct{} // has a token for each request that is handled
+	active chan struct{} // has a token for each request that is handled, and may read values
 	large  chan struct{} // has a token for each body above chunkBytes
 }
 
@@ -272,9 +272,7 @@ func (s *Server) readBody(w *answerWriter, r *http.Request) ([]byte, error) {
 		most = 2 * MaxBatch // base64 and JSON are longer
 	}
 	from := http.MaxBytesReader(w.ResponseWriter, r.Body, most)
-	body := bytes.NewBuffer([]byte{})
-	ctx, cancel := context.WithTimeout(r.Context(), bodyTimeout)
-	defer cancel()
+	body := bytes.NewBuffer(make([]byte, 0, 2*bytes.MinRead))
 	defer client.busy()
 	defer client.setLarge(false)
 	for {
@@ -293,7 +291,7 @@ func (s *Server) readBody(w *answerWriter, r *http.Request) ([]byte, error) {
 		}
 		if body.Len() == chunkBytes {
 			client.busy() // the client now waits for the node
-			if err := s.takeLarge(ctx, w, client); err != nil {
+			if err := s.takeLarge(r.Context(), w, client); err != nil {
 				return nil, err
 			}
 		}
@@ -303,6 +301,8 @@ func (s *Server) readBody(w *answerWriter, r *http.Request) ([]byte, error) {
 // takeLarge waits for room for a large body. It disconnects clients that have room and
 // send slowly, so that a few of them cannot keep out all others.
 func (s *Server) takeLarge(ctx context.Context, w *answerWriter, client *clientConn) error {
+	ctx, cancel := context.WithTimeout(ctx, bodyTimeout)
+	defer cancel()
 	for {
 		soon, cancel := context.WithTimeout(ctx, urgentTime)
 		err := w.take(soon, s.slots.large)
@@ -337,10 +337,13 @@ func (s *Server) limited(w *answerWriter, r *http.Request, do func(*http.Request
 		w.Header().Set("Retry-After", "1")
 		return fail(CodeBusy, "try again later", "%d requests are at work or wait already", cap(s.slots.asked))
 	}
-	for _, tokens := range []chan struct{}{s.slots.asked, s.slots.active} {
-		if err := w.take(ctx, tokens); err != nil {
-			return err
-		}
+	err = w.take(ctx, s.slots.asked)
+	// A plain PUT reads no value, and its own is in memory already. Many of them share one sync.
+	if plain := r.Method == http.MethodPut && r.Header["If-Match"] == nil && r.Header["If-None-Match"] == nil; err == nil && !plain {
+		err = w.take(ctx, s.slots.active)
+	}
+	if err != nil {
+		return err
 	}
 	return do(r.WithContext(ctx))
 }
@@ -357,12 +360,16 @@ type answerWriter struct {
 // take waits for a token.
 func (w *answerWriter) take(ctx context.Context, from chan struct{}) error {
 	select {
-	case from <- struct{}{}:
-		w.tokens = append(w.tokens, from)
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	case from <- struct{}{}: // without the channel that ctx.Done makes
+	default:
+		select {
+		case from <- struct{}{}:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
+	w.tokens = append(w.tokens, from)
+	return nil
 }
 
 func (w *answerWriter) begin() {

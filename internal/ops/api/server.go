@@ -8,6 +8,7 @@ import (
 	"html/template"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"slices"
@@ -135,6 +136,9 @@ func (s *Server) Close(ctx context.Context) error {
 	return nil
 }
 
+// commonHeaders are in each answer.
+var commonHeaders = http.Header{"Cache-Control": {"no-store"}, "X-Content-Type-Options": {"nosniff"}, "Cross-Origin-Resource-Policy": {"same-origin"}}
+
 // ServeHTTP handles one request.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r = s.withoutPrefix(r)
@@ -142,9 +146,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if s.node.Observe != nil {
 		defer s.observe(held, r, time.Now()) // also if the handler aborts the connection with a panic
 	}
-	w.Header().Set("Cache-Control", "no-store")
-	w.Header().Set("X-Content-Type-Options", "nosniff")
-	w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
+	maps.Copy(w.Header(), commonHeaders)
 	s.guard.allowPage(w, r)
 	defer connOf(r).waits(true) // until the client has read the rest of the answer
 	defer held.begin()
