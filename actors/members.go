@@ -38,6 +38,9 @@ func (g *Group) Change(ctx context.Context, m codec.Message) (config codec.Confi
 		case err != nil:
 			return config, &UnknownOutcomeError{Cause: fmt.Errorf("not done yet (%s): %w", pending, err)}
 		}
+		if err := g.checkLeaderKnows(m); err != nil {
+			return config, err
+		}
 		known := false
 		a, err := await(ctx, g, func(done func(answer)) {
 			known = g.askLeader(m, callTimeout, func(a codec.Answer, err error) { done(answer{a, err}) })
@@ -92,5 +95,18 @@ func (g *Group) Leave(ctx context.Context) error {
 		return err
 	}
 	<-g.done
+	return nil
+}
+
+// checkLeaderKnows returns a *RefusedError if a change is about rights, and the leader's program does not know them.
+func (g *Group) checkLeaderKnows(change codec.Message) error {
+	switch change.(type) {
+	case *codec.Restrict, *codec.SetRight, *codec.Revoke:
+		if v := g.view(); v != nil && v.Leader != "" && !v.Lead {
+			if version := g.network.Version(v.Leader); version != 0 && version < codec.RestrictedVersion {
+				return &RefusedError{Reason: "the leader " + codec.ShortPeers([]codec.PeerID{v.Leader}) + " runs an older program, so the group is open; upgrade all members first"}
+			}
+		}
+	}
 	return nil
 }

@@ -31,9 +31,9 @@ func TestRestrict(t *testing.T) {
 
 	c = g.replace(c, old) // the others knew it with the new program
 	refused("a member has gone back to the release")
-	require.Contains(t, g.ask(now, a, "key", "status"), "unknown")
+	require.Contains(t, g.ask(now, a, "key", "status"), "one key, not known which")
 	g.ask(old, c, "members", "transfer", id)
-	require.ErrorContains(t, restrict(), "upgrade", "the release leads")
+	refused("the release leads")
 	g.ask(old, c, "kv", "put", "open", "yes")
 	g.ask(old, c, "members", "transfer", b.Ready().ID)
 	g.stop(c)
