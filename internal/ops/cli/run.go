@@ -283,22 +283,25 @@ func (a *app) announce(dir *dataDir, p plan, node *logmesh.Node, group *logmesh.
 		return err
 	}
 	key := cmp.Or(p.keyFile, p.keptKey())
-	a.say("logmesh %s", readBuildInfo().Version)
-	a.say("  node       %s", node.ID())
-	a.say("  group      %s in network %s", t.Group, t.Network)
+	var lines []string
+	line := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	line("logmesh %s", readBuildInfo().Version)
+	line("  node       %s", node.ID())
+	line("  group      %s in network %s", t.Group, t.Network)
 	for i, addr := range file.Addrs[:min(len(file.Addrs), shownAddrs)] {
-		a.say("  %-9s  %s", []string{"addresses", ""}[min(i, 1)], addr)
+		line("  %-9s  %s", []string{"addresses", ""}[min(i, 1)], addr)
 	}
 	if more := len(file.Addrs) - shownAddrs; more > 0 {
-		a.say("  %-9s  and %d more: `logmesh status --json` lists all", "", more)
+		line("  %-9s  and %d more: `logmesh status --json` lists all", "", more)
 	}
-	a.say("  API        %s", shownAPI(apiAddr))
-	a.say("  data       %s", dir.path)
+	line("  API        %s", shownAPI(apiAddr))
+	line("  data       %s", dir.path)
 	if group.Status().Restricted || p.invited {
-		a.say("  the group is restricted: `logmesh ticket --right read` invites nodes")
-		return nil
+		line("  the group is restricted: `logmesh ticket --right read` invites nodes")
+	} else {
+		line("  join with  %s", shell.Line(calledAs(), "run", "--data", nextTo(dir.path), "--group-key", key, "--join", t.String()))
 	}
-	a.say("  join with  %s", shell.Line(calledAs(), "run", "--data", nextTo(dir.path), "--group-key", key, "--join", t.String()))
+	a.say("%s", strings.Join(lines, "\n")) // in one write, so that no log record comes between them
 	return nil
 }
 
