@@ -25,7 +25,8 @@ func TestWatchers(t *testing.T) {
 }
 
 func testWatchers(t *testing.T, watchers, changesPerSecond int) {
-	const writers, keys, maxMemory = 20, 10, 200e6
+	const keys, maxMemory = 10, 200e6
+	writers := max(20, changesPerSecond/10)
 	var addrs []string
 	sockets := t.TempDir()
 	nodes := newGroup(t, 3, func(n *node, at int) {
