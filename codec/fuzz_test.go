@@ -62,6 +62,11 @@ func FuzzRemove(f *testing.F)              { fuzzMessage(f, TypeRemove) }
 func FuzzPromote(f *testing.F)             { fuzzMessage(f, TypePromote) }
 func FuzzTransfer(f *testing.F)            { fuzzMessage(f, TypeTransfer) }
 func FuzzRetarget(f *testing.F)            { fuzzMessage(f, TypeRetarget) }
+func FuzzRestrict(f *testing.F)            { fuzzMessage(f, TypeRestrict) }
+func FuzzSetRight(f *testing.F)            { fuzzMessage(f, TypeSetRight) }
+func FuzzRevoke(f *testing.F)              { fuzzMessage(f, TypeRevoke) }
+func FuzzPresent(f *testing.F)             { fuzzMessage(f, TypePresent) }
+func FuzzKeys(f *testing.F)                { fuzzMessage(f, TypeKeys) }
 func FuzzReturn(f *testing.F)              { fuzzMessage(f, TypeReturn) }
 func FuzzAnswer(f *testing.F)              { fuzzMessage(f, TypeAnswer) }
 func FuzzAnnouncement(f *testing.F)        { fuzzMessage(f, TypeAnnouncement) }
