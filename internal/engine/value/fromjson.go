@@ -27,23 +27,16 @@ func (f *Form) CBOR(text []byte) ([]byte, error) {
 	if _, err := d.Token(); err != io.EOF { //nolint:errorlint // it is never wrapped
 		return nil, fmt.Errorf("there is more than one value")
 	}
-	if deeper(x, maxJSONDepth) {
-		return nil, fmt.Errorf("the value is nested more than %d deep", maxJSONDepth)
-	}
 	return f.encode(nil, x)
 }
 
-// maxJSONDepth limits the values that are read, because an error has the path to its cause.
-const maxJSONDepth = 200
-
-// deeper reports whether decoded JSON has more than some levels of arrays and objects.
-func deeper(x any, levels int) bool {
-	inside, isArray := x.([]any)
-	fields, isObject := x.(map[string]any)
-	if !isArray && !isObject {
-		return false
+// inPart adds the name of a part to its error, unless that is long already: each level of a deep value would copy it.
+func inPart(name string, err error) error {
+	const maxError = 1000 // bytes
+	if len(err.Error()) > maxError {
+		return err
 	}
-	return levels == 0 || slices.ContainsFunc(slices.AppendSeq(inside, maps.Values(fields)), func(x any) bool { return deeper(x, levels-1) })
+	return fmt.Errorf("%.100s: %w", name, err)
 }
 
 func appendHead(b []byte, major byte, n uint64) []byte {
@@ -99,7 +92,7 @@ func (f *Form) encode(b []byte, x any) ([]byte, error) {
 			for i, x := range x {
 				var err error
 				if b, err = f.element(uint64(i)).encode(b, x); err != nil {
-					return nil, fmt.Errorf("element %d: %w", i, err)
+					return nil, inPart(fmt.Sprint("element ", i), err)
 				}
 			}
 			return b, nil
@@ -134,7 +127,7 @@ func (f *Form) encodeObject(b []byte, x map[string]any) ([]byte, error) {
 	for _, e := range entries {
 		var err error
 		if b, err = e.form.encode(append(b, e.key...), x[e.name]); err != nil {
-			return nil, fmt.Errorf("%.100s: %w", e.name, err)
+			return nil, inPart(e.name, err)
 		}
 	}
 	return b, nil

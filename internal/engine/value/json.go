@@ -223,7 +223,7 @@ func (f *Form) append(b, data []byte) (out, rest []byte) {
 		case info == indefinite:
 		case n == 0 && inner == majorText && lenient.Unmarshal(data[:len(data)-len(content)+int(size)], new(time.Time)) == nil:
 			return f.appendString(b, "time", string(content[:size])), content[size:]
-		case (n == 2 || n == 3) && inner == majorBytes:
+		case (n == 2 || n == 3) && inner == majorBytes && size <= maxDigits*2/5: // a byte has less than 2.5 digits
 			x := new(big.Int).SetBytes(content[:size])
 			if n == 3 {
 				x.Not(x)

@@ -150,6 +150,7 @@ func TestJSON(t *testing.T) {
 
 // No data make the conversion panic, and no schema does. It can read its own JSON.
 func FuzzJSON(f *testing.F) {
+	f.Add([]byte(strings.Repeat("\x81", 300)+"\xc2\x59\x02\x00"+strings.Repeat("\xff", 512)), []byte{}, []byte{})
 	f.Add([]byte("\xa1\x01\xc1\x9f\x00\xff"), []byte(`{"$int":"5"}`), []byte("\xa1fFields\xa2`a=aaa="))
 	form := FormOf(reflect.TypeFor[any]())
 	f.Fuzz(func(t *testing.T, data, text, schema []byte) {
@@ -164,4 +165,10 @@ func FuzzJSON(f *testing.F) {
 			require.NoError(t, lenient.Wellformed(data))
 		}
 	})
+}
+
+func TestErrorOfADeepValueIsShort(t *testing.T) {
+	_, err := FormOf(reflect.TypeFor[any]()).CBOR([]byte(strings.Repeat(`[{"a":`, 1500) + `{"$int":"x"}` + strings.Repeat("}]", 1500)))
+	require.ErrorContains(t, err, "no integer")
+	require.Less(t, len(err.Error()), 1200)
 }

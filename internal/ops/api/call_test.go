@@ -85,7 +85,6 @@ func TestCall(t *testing.T) {
 		{"bank.transfer", "", `{"Amount":-1}`, 400, `the body is no argument of bank.transfer`},
 		{"bank.transfer", "", `{`, 400, `no JSON`},
 		{"bank.transfer", "", `{"Amount":` + strings.Repeat("9", 1<<20) + `}`, 400, `at most 1000 digits`},
-		{"bank.transfer", "", strings.Repeat("[", 300) + strings.Repeat("]", 300), 400, `nested more than 200 deep`},
 		{"bank.transfer", "", `{"$time":"9999-12-31T23:59:59-05:00"}`, 400, `the time`},
 		{"collections.lock.take", "", `{}`, 403, `for members only`},
 		{"logmesh.put", "", `{}`, 400, `the key is empty`},
