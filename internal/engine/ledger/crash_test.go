@@ -464,7 +464,7 @@ func TestConcurrentUse(t *testing.T) {
 	require.EqualValues(t, last, reopen(t, l).LastIndex())
 }
 
-// walOf is the newest log of the database.
+// walOf returns the newest log of the database, without the zeros behind its records.
 func walOf(t *testing.T, fs vfs.FS) (path string, data []byte) {
 	t.Helper()
 	names, err := fs.List("/data/group/pebble")
@@ -480,7 +480,7 @@ func walOf(t *testing.T, fs vfs.FS) (path string, data []byte) {
 	defer func() { require.NoError(t, f.Close()) }()
 	data, err = io.ReadAll(f)
 	require.NoError(t, err)
-	return path, data
+	return path, bytes.TrimRight(data, "\x00")
 }
 
 func rewrite(t *testing.T, fs vfs.FS, path string, data []byte) {
@@ -530,20 +530,47 @@ func TestFlippedBitInNewLog(t *testing.T) {
 	require.Equal(t, damage.Index, told[0].Index)
 }
 
-// A torn end that was never acknowledged is cut off (FAULTS S2).
+// A torn end that was never acknowledged is cut off (FAULTS S2), with zeros behind it and without.
 func TestTornTail(t *testing.T) {
-	fs := vfs.NewCrashableMem()
-	l := founded(t, fs, 5)
-	synced := fs.CrashClone(vfs.CrashCloneCfg{})
-	_, acknowledged := walOf(t, synced)
-	require.NoError(t, l.Save(entries(6, 6, 1), nil, true))
-	_, whole := walOf(t, fs)
-	require.Greater(t, len(whole), len(acknowledged)+1000)
-	path, _ := walOf(t, synced)
-	rewrite(t, synced, path, whole[:len(acknowledged)+1000])
-	again := open(t, synced)
-	require.EqualValues(t, 5, again.LastIndex())
-	require.NoError(t, again.Save(entries(6, 6, 2), &codec.HardState{Term: 2, Commit: 5}, true))
+	for _, zeros := range []int{0, zerosAhead} {
+		fs := vfs.NewCrashableMem()
+		l := founded(t, fs, 5)
+		synced := fs.CrashClone(vfs.CrashCloneCfg{})
+		_, acknowledged := walOf(t, synced)
+		require.NoError(t, l.Save(entries(6, 6, 1), nil, true))
+		_, whole := walOf(t, fs)
+		require.Greater(t, len(whole), len(acknowledged)+1000)
+		path, _ := walOf(t, synced)
+		rewrite(t, synced, path, append(whole[:len(acknowledged)+1000], make([]byte, zeros)...))
+		again := open(t, synced)
+		require.EqualValues(t, 5, again.LastIndex())
+		require.NoError(t, again.Save(entries(6, 6, 2), &codec.HardState{Term: 2, Commit: 5}, true))
+	}
+}
+
+// Most small syncs find the size of the log unchanged, and large ones write no zeros.
+func TestLogGrowsInSteps(t *testing.T) {
+	grows := func(size, saves int) (steps int, spare int64) {
+		fs := vfs.NewMem()
+		l := open(t, fs)
+		require.NoError(t, l.Found(founding()))
+		last := int64(0)
+		for i := range codec.Index(saves) {
+			require.NoError(t, l.Save([]codec.Entry{entry(2+i, 1, size)}, nil, true))
+			path, records := walOf(t, fs)
+			info, err := fs.Stat(path)
+			require.NoError(t, err)
+			if info.Size() != last {
+				steps++
+			}
+			last, spare = info.Size(), info.Size()-int64(len(records))
+		}
+		return steps, spare
+	}
+	steps, _ := grows(256, 200)
+	require.LessOrEqual(t, steps, 2)
+	_, spare := grows(2*smallSync, 20)
+	require.Less(t, spare, int64(smallSync))
 }
 
 // The marker reveals a database that lost files since its clean stop.

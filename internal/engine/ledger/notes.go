@@ -219,6 +219,11 @@ func (w *notingFS) noted(path string, file vfs.File, err error) (vfs.File, error
 	if err != nil || !ok {
 		return file, err
 	}
+	if kind == noteLog {
+		if file, err = zeroed(file); err != nil {
+			return nil, err
+		}
+	}
 	return &notedFile{File: file, kind: kind, w: w, note: note{Number: number}}, nil
 }
 
