@@ -62,6 +62,7 @@ type replayer struct {
 	// owned by the actor
 	target  codec.Index   // entries up to here may be applied
 	ahead   []committed   // entries that wait for earlier ones from the ledger, in order
+	entries []codec.Entry // scratch of applyAhead
 	taking  bool          // a call of applyAhead is in the mailbox
 	reading chan struct{} // closed when the chunk that is being read was sent; nil: none
 	waiters []waitApplied
@@ -177,7 +178,7 @@ func (r *replayer) continueReplay() {
 // applyAhead applies the first entries in ahead, if they are next.
 func (r *replayer) applyAhead() {
 	next := r.applied() + 1
-	var entries []codec.Entry
+	entries := r.entries[:0]
 	var bytes int64
 	n := 0
 	for ; n < len(r.ahead) && r.ahead[n].entries[0].Index <= next && bytes < replayChunk; n++ {
@@ -193,6 +194,8 @@ func (r *replayer) applyAhead() {
 	if len(entries) > 0 {
 		r.apply(entries)
 	}
+	clear(entries)
+	r.entries = entries
 	r.credit.giveBack(bytes)
 	r.continueReplay()
 	r.execution.work()

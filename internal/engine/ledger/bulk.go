@@ -3,13 +3,13 @@ package ledger
 import (
 	"context"
 	"errors"
-	"sync"
-	"unsafe"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/sstable/block"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/logmesh/logmesh/internal/engine/database"
 )
 
 // bulkFile is the table that a Release writes and Pebble then ingests. If a crash
@@ -43,14 +43,11 @@ func (s *store) writeTable(path string, first uint64, blocks []Block) error {
 	if err != nil {
 		return err
 	}
-	return writeTo(file, func(table *tableFile) error {
-		w := sstable.NewWriter(table, s.tableOptions())
-		var err error
-		for i := range blocks {
-			err = errors.Join(err, w.Set(numbered(prefixBlock, first+uint64(i)), blocks[i].Data))
-		}
-		return errors.Join(err, w.Close())
-	})
+	w := sstable.NewWriter(database.NewTableFile(file), s.tableOptions())
+	for i := range blocks {
+		err = errors.Join(err, w.Set(numbered(prefixBlock, first+uint64(i)), blocks[i].Data))
+	}
+	return errors.Join(err, w.Close())
 }
 
 // tableOptions returns the options of Pebble's lowest level. Blocks are not
@@ -63,97 +60,3 @@ func (s *store) tableOptions() sstable.WriterOptions {
 	out.Compression = block.NoCompression
 	return out
 }
-
-const (
-	// tablePiece is the size of the pieces in which a table is written.
-	tablePiece = 1 << 20
-	// page is the alignment and the unit of direct writes, in memory and in the file.
-	page = 4096
-)
-
-// tableFile writes a table. It writes one piece to the disk while the next is made.
-//
-// If possible, the writes bypass the page cache. A table is written once and not read
-// soon, and the copy to the cache may cost more processor time than all other work on
-// its blocks.
-type tableFile struct {
-	file    vfs.File
-	buf     []byte // not written yet
-	other   []byte // memory of the previous piece
-	written int64
-	direct  bool       // only whole pages may be written
-	waits   bool       // the file system cannot begin to write without waiting for the disk
-	writes  chan error // result of the current write; nil: there is none
-}
-
-// tableBuffers has the memory for two pieces of a table.
-var tableBuffers = sync.Pool{New: func() any { return new([2][]byte) }}
-
-// writeTo runs do with a tableFile that writes to file.
-func writeTo(file vfs.File, do func(*tableFile) error) error {
-	memory := tableBuffers.Get().(*[2][]byte)
-	t := &tableFile{file: file, buf: memory[0][:0], other: memory[1], direct: setDirect(file, true)}
-	err := do(t)
-	*memory = [2][]byte{t.buf, t.other}
-	tableBuffers.Put(memory)
-	return err
-}
-
-// Write starts to write the whole pages in buf once they are a piece, after the previous
-// write has ended.
-func (t *tableFile) Write(p []byte) error {
-	t.buf = append(t.buf, p...)
-	if len(t.buf) < tablePiece {
-		return nil
-	}
-	if err := t.wait(); err != nil {
-		return err
-	}
-	whole := len(t.buf) / page * page
-	piece, rest := t.buf[:whole], t.buf[whole:]
-	t.buf, t.other = append(t.other[:0], rest...), t.buf
-	if t.direct && !paged(piece) {
-		t.direct = setDirect(t.file, false)
-	}
-	done := make(chan error, 1)
-	t.writes = done
-	go func() {
-		n, err := t.file.Write(piece)
-		t.written += int64(n)
-		if err == nil && !t.direct && !t.waits {
-			t.waits, err = t.file.SyncTo(t.written)
-		}
-		done <- err
-	}()
-	return nil
-}
-
-// paged reports whether p begins at a page. Go aligns memory of this size so, but does
-// not promise it.
-func paged(p []byte) bool { return uintptr(unsafe.Pointer(unsafe.SliceData(p)))%page == 0 }
-
-// wait waits for the current write.
-func (t *tableFile) wait() error {
-	if t.writes == nil {
-		return nil
-	}
-	err := <-t.writes
-	t.writes = nil
-	return err
-}
-
-func (t *tableFile) Finish() error {
-	err := t.wait()
-	if t.direct {
-		t.direct = setDirect(t.file, false) // the last page is not full
-	}
-	if err == nil {
-		_, err = t.file.Write(t.buf)
-	}
-	if err == nil {
-		err = t.file.Sync()
-	}
-	return errors.Join(err, t.file.Close())
-}
-
-func (t *tableFile) Abort() { _ = errors.Join(t.wait(), t.file.Close()) }

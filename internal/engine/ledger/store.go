@@ -127,6 +127,7 @@ func (s *store) options(readOnly bool) *pebble.Options {
 		L0StopWritesThreshold:       64,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 2 },
 	}
+	opts.Experimental.CompactionScheduler = new(database.Compactions)
 	opts.EventListener = &pebble.EventListener{
 		BackgroundError: func(err error) { s.log.Warn("ledger: background work failed", "dir", s.dir, "err", err) },
 		DataCorruption: func(info pebble.DataCorruptionInfo) {

@@ -7,10 +7,10 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/logmesh/logmesh/internal/engine/database"
 	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
@@ -21,16 +21,13 @@ const (
 	bulkBytes  = 4 << 20
 )
 
-// isBulk reports whether ingest can take the writes.
+// isBulk reports whether the writes are worth a table of their own.
 func isBulk(writes []state.Write) bool {
 	if len(writes) < bulkWrites {
 		return false
 	}
 	size := 0
 	for i := range writes {
-		if writes[i].Op == state.OpClear {
-			return false
-		}
 		size += len(writes[i].Key) + len(writes[i].Value)
 	}
 	return size >= bulkBytes
@@ -44,26 +41,86 @@ func (d *Store) ingest(writes []state.Write) error {
 		return err
 	}
 	order := d.places(writes)
-	sortByKey(writes, order)
-	for i, p := range order {
-		w := &writes[p.at]
-		if i+1 < len(order) && bytes.Equal(writes[order[i+1].at].Key, w.Key) {
-			continue // the next write replaces it
+	var clears []place
+	order = slices.DeleteFunc(order, func(p place) bool {
+		clearing := writes[p.at].Op == state.OpClear
+		if w := &writes[p.at]; clearing && bytes.Compare(w.Key, w.Value) < 0 {
+			clears = append(clears, p)
 		}
+		return clearing
+	})
+	sortByKey(writes, order)
+	err = clearRanges(table, writes, order, clears)
+	for i, p := range order {
+		if err != nil {
+			break
+		}
+		if i%fetchAhead == 0 {
+			d.touch(writes, order[i:min(i+fetchAhead, len(order))])
+		}
+		if p.replaced {
+			continue
+		}
+		w := &writes[p.at]
 		if w.Op == state.OpDelete {
 			err = table.Delete(w.Key)
 		} else {
 			err = table.Set(w.Key, w.Value)
 		}
-		if err != nil {
-			break
-		}
 	}
 	if err := cmp.Or(err, table.Close()); err != nil {
 		return err
 	}
-	d.compactions.ingested()
+	d.compactions.Postpone()
 	return d.db.Ingest(context.Background(), []string{name})
+}
+
+// clearRanges adds the ranges of clears to a table, and marks the earlier writes in them as replaced: a range in a table
+// deletes only the rows of older tables. order has the other writes, sorted.
+func clearRanges(table *sstable.Writer, writes []state.Write, order, clears []place) error {
+	find := func(key []byte) int {
+		i, _ := slices.BinarySearchFunc(order, key, func(p place, key []byte) int { return bytes.Compare(writes[p.at].Key, key) })
+		return i
+	}
+	sortByBytes(writes, clears)
+	var from, to []byte // the ranges of a table must not overlap
+	for n, c := range clears {
+		w := &writes[c.at]
+		for i, end := find(w.Key), find(w.Value); i < end; i++ {
+			order[i].replaced = order[i].replaced || order[i].at < c.at
+		}
+		if from == nil {
+			from = w.Key
+		}
+		if bytes.Compare(w.Value, to) > 0 {
+			to = w.Value
+		}
+		if n+1 == len(clears) || bytes.Compare(writes[clears[n+1].at].Key, to) > 0 {
+			if err := table.DeleteRange(from, to); err != nil {
+				return err
+			}
+			from = nil
+		}
+	}
+	return nil
+}
+
+// fetchAhead is the number of writes that touch gets at once.
+const fetchAhead = 64
+
+// touch reads a few bytes of each write. In the order of their keys, the writes lie all over the memory. In this loop
+// the processor waits for many of them at once, instead of for one after the other.
+func (d *Store) touch(writes []state.Write, order []place) {
+	sum := d.touched
+	for _, p := range order {
+		w := &writes[p.at]
+		for _, b := range [...][]byte{w.Key, w.Value} {
+			for i := 0; i < min(len(b), 256); i += 64 {
+				sum += b[i]
+			}
+		}
+	}
+	d.touched = sum
 }
 
 // newTable begins a table for a level of the database in a file. In a table for the last level, a deletion has no
@@ -75,31 +132,30 @@ func (d *Store) newTable(name string, level int) (*sstable.Writer, error) {
 	}
 	opts := d.options()
 	opts.EnsureDefaults()
-	file = vfs.NewSyncingFile(file, vfs.SyncingFileOptions{BytesPerSync: opts.BytesPerSync}) // others write to the disk, too
-	return sstable.NewWriter(objstorageprovider.NewFileWritable(file), opts.MakeWriterOptions(level, d.db.FormatMajorVersion().MaxTableFormat())), nil
+	return sstable.NewWriter(database.NewTableFile(file), opts.MakeWriterOptions(level, d.db.FormatMajorVersion().MaxTableFormat())), nil
 }
 
 // place refers to a write by its index in a list.
 type place struct {
-	head uint64 // of its key, behind what all keys have in common
-	at   int
+	head     uint64 // of its key, behind what all keys have in common
+	at       int32
+	replaced bool // a later write has the same key
 }
 
 // places returns the places of all writes. They are valid until the next call.
 func (d *Store) places(writes []state.Write) []place {
 	d.order = d.order[:0]
 	for i := range writes {
-		d.order = append(d.order, place{at: i})
+		d.order = append(d.order, place{at: int32(i)})
 	}
 	return d.order
 }
 
-// sortByKey sorts places by their keys, and writes of the same key by their age. Most keys of a table differ in the
-// 8 bytes behind its name, so that few are compared byte by byte.
+// sortByKey sorts places by their keys, and writes of the same key by their age. It marks those that are replaced. Most
+// keys of a table differ in the 8 bytes behind its name, so that few are compared byte by byte.
 func sortByKey(writes []state.Write, order []place) {
-	compare := func(a, b place) int { return cmp.Or(bytes.Compare(writes[a.at].Key, writes[b.at].Key), a.at-b.at) }
 	if len(order) < 1000 {
-		slices.SortFunc(order, compare)
+		sortByBytes(writes, order)
 		return
 	}
 	common := writes[order[0].at].Key
@@ -119,22 +175,29 @@ func sortByKey(writes []state.Write, order []place) {
 		}
 		same := rest[:n]
 		rest = rest[n:]
-		switch {
-		case !slices.ContainsFunc(same, func(p place) bool { return !bytes.Equal(writes[p.at].Key, writes[same[0].at].Key) }):
-		case n < len(order):
+		if 1 < n && n < len(order) {
 			sortByKey(writes, same)
-		default: // they differ only in zeros at their end
-			slices.SortFunc(same, compare)
+		} else if n > 1 { // they differ only in zeros at their end
+			sortByBytes(writes, same)
 		}
 	}
 }
 
+// sortByBytes is sortByKey for few places.
+func sortByBytes(writes []state.Write, order []place) {
+	slices.SortFunc(order, func(a, b place) int { return cmp.Or(bytes.Compare(writes[a.at].Key, writes[b.at].Key), int(a.at-b.at)) })
+	for i := 1; i < len(order); i++ {
+		order[i-1].replaced = bytes.Equal(writes[order[i-1].at].Key, writes[order[i].at].Key)
+	}
+}
+
 func commonLen(a, b []byte) int {
-	n := min(len(a), len(b))
-	for i := range n {
-		if a[i] != b[i] {
-			return i
-		}
+	if bytes.HasPrefix(b, a) {
+		return len(a)
+	}
+	n := 0
+	for n < len(b) && a[n] == b[n] {
+		n++
 	}
 	return n
 }

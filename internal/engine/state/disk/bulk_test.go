@@ -31,16 +31,24 @@ func TestIngest(t *testing.T) {
 		dice := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1))
 		table, batch, want := openRows(t, vfs.NewMem()), openRows(t, vfs.NewMem()), state.NewMemory()
 		require.NoError(t, want.Commit([]state.Write{{Op: state.OpSet, Key: []byte(state.VersionKey), Value: state.AppendVersion(nil, 1)}}))
+		anyKey := func() []byte {
+			key := []byte(heads[dice.IntN(len(heads))])
+			for range 1 + dice.IntN(12) {
+				key = append(key, byte(dice.IntN(3)))
+			}
+			return key
+		}
+		clearEvery := rapid.SampledFrom([]int{5, 500, 1 << 30}).Draw(t, "writes between clears")
 		for range rapid.IntRange(1, 3).Draw(t, "commits") {
 			var writes []state.Write
 			for i := range rapid.SampledFrom([]int{1, 10, 200, 3000}).Draw(t, "writes") {
-				key := []byte(heads[dice.IntN(len(heads))])
-				for range 1 + dice.IntN(12) {
-					key = append(key, byte(dice.IntN(3)))
-				}
+				key := anyKey()
 				w := state.Write{Op: state.OpSet, Key: key, Value: fmt.Append(nil, i)}
 				if dice.IntN(4) == 0 {
 					w = state.Write{Op: state.OpDelete, Key: key}
+				}
+				if to := anyKey(); dice.IntN(clearEvery) == 0 && string(key) <= string(to) {
+					w = state.Write{Op: state.OpClear, Key: key, Value: to}
 				}
 				writes = append(writes, w)
 			}

@@ -2,6 +2,7 @@ package disk
 
 import (
 	"hash/maphash"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -19,7 +20,8 @@ const (
 // cache has values of rows that were read. An epoch is the number of commits that the database has had. A snapshot's
 // epoch is read before the snapshot is made, so that the snapshot has at least the commits up to there.
 //
-//  1. forget removes what a commit changes, before the database has the commit.
+//  1. update replaces or removes what a commit changes, before the database has the commit. A new value has the epoch
+//     after the commit.
 //  2. A value that was read in an epoch is added only if no commit after it has changed a row in the same shard.
 //  3. So a cached row has not changed since its epoch, and a snapshot of that epoch or a later one has it, too.
 type cache struct {
@@ -69,14 +71,20 @@ func (c *cache) add(key string, value []byte, epoch uint64) {
 	if s.rows == nil {
 		s.rows = map[string]cached{}
 	}
+	s.put(key, cached{value, epoch}, c.limit)
+}
+
+// put adds a row, and removes others while the shard is larger than limit.
+func (s *shard) put(key string, r cached, limit int) {
 	s.remove(key)
-	s.rows[key] = cached{value, epoch}
-	s.size += len(key) + len(value) + rowCost
+	s.rows[key] = r
+	if s.size += len(key) + len(r.value) + rowCost; s.size <= limit {
+		return
+	}
 	for other := range s.rows { // in random order
-		if s.size <= c.limit {
+		if s.remove(other); s.size <= limit {
 			break
 		}
-		s.remove(other)
 	}
 }
 
@@ -87,8 +95,9 @@ func (s *shard) remove(key string) {
 	}
 }
 
-// forget prepares a commit. Call committed after it.
-func (c *cache) forget(writes []state.Write) {
+// update prepares a commit. A row that was read stays in the cache, because most writes read their row first. Call
+// committed after it.
+func (c *cache) update(writes []state.Write) {
 	next := c.epoch.Load() + 1
 	for i := range writes {
 		w := &writes[i]
@@ -99,12 +108,16 @@ func (c *cache) forget(writes []state.Write) {
 		s := c.of(maphash.Bytes(seed, w.Key))
 		s.Lock()
 		s.changed = next
-		s.remove(string(w.Key))
+		if _, ok := s.rows[string(w.Key)]; ok && w.Op == state.OpSet && len(w.Key)+len(w.Value) <= cachedRow {
+			s.put(string(w.Key), cached{slices.Clone(w.Value), next}, c.limit)
+		} else if ok {
+			s.remove(string(w.Key))
+		}
 		s.Unlock()
 	}
 }
 
-// forgetAll is forget for a commit that changes many rows.
+// forgetAll is update for a commit that changes many rows.
 func (c *cache) forgetAll() {
 	next := c.epoch.Load() + 1
 	for i := range c.shards {

@@ -89,3 +89,30 @@ func TestCacheLimit(t *testing.T) {
 	_, ok := c.get("large", 0)
 	require.False(t, ok)
 }
+
+// A row that is read and written in turn stays in the cache. Older snapshots do not get its new value.
+func TestCacheFollowsWrites(t *testing.T) {
+	s := openRows(t, vfs.NewMem())
+	var all []state.Snapshot
+	for i := range byte(3) {
+		require.NoError(t, s.Commit([]state.Write{
+			{Op: state.OpSet, Key: []byte("row"), Value: []byte("replaced")}, {Op: state.OpSet, Key: []byte("row"), Value: []byte{i}},
+		}))
+		_, ok := s.cache.get("row", s.cache.epoch.Load())
+		require.Equal(t, i > 0, ok)
+		rows, err := s.Snapshot()
+		require.NoError(t, err)
+		all = append(all, rows)
+		for age, rows := range all {
+			value, _ := rows.Get("row")
+			require.Equal(t, []byte{byte(age)}, value)
+		}
+	}
+	require.NoError(t, s.Commit([]state.Write{{Op: state.OpDelete, Key: []byte("row")}}))
+	_, ok := s.cache.get("row", s.cache.epoch.Load())
+	require.False(t, ok)
+	for _, rows := range all {
+		require.NoError(t, rows.Close())
+	}
+	require.NoError(t, s.Close())
+}

@@ -26,9 +26,10 @@ type Store struct {
 	db       *pebble.DB
 	readOnly bool
 
-	order []place // scratch of Commit
+	order   []place // scratch of Commit
+	touched byte    // see touch
 
-	compactions scheduler
+	compactions database.Compactions
 	cache       cache
 
 	whole   part          // the database
@@ -147,7 +148,7 @@ func (d *Store) Commit(writes []state.Write) error {
 		d.cache.forgetAll()
 		return d.ingest(writes)
 	}
-	d.cache.forget(writes)
+	d.cache.update(writes)
 	order := d.places(writes)
 	if !slices.ContainsFunc(writes, func(w state.Write) bool { return w.Op == state.OpClear }) {
 		sortByKey(writes, order)
@@ -155,6 +156,9 @@ func (d *Store) Commit(writes []state.Write) error {
 	b := d.db.NewBatch()
 	defer b.Close() //nolint:errcheck // it was committed
 	for _, p := range order {
+		if p.replaced {
+			continue
+		}
 		w, err := &writes[p.at], error(nil)
 		switch w.Op {
 		case state.OpSet:

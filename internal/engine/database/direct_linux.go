@@ -1,4 +1,4 @@
-package ledger
+package database
 
 import (
 	"github.com/cockroachdb/pebble/v2/vfs"

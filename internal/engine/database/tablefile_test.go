@@ -1,4 +1,4 @@
-package ledger
+package database
 
 import (
 	"math/rand/v2"
@@ -21,22 +21,19 @@ func TestTableFile(t *testing.T) {
 			file, err := fs.Create(path, vfs.WriteCategoryUnspecified)
 			require.NoError(t, err)
 			var want []byte
-			require.NoError(t, writeTo(file, func(table *tableFile) error {
-				if table.direct {
-					past++
+			table := NewTableFile(file)
+			if table.(*tableFile).direct {
+				past++
+			}
+			for range random.IntN(40) {
+				p := make([]byte, random.IntN(3*tablePiece>>random.IntN(12)))
+				for i := 0; i < len(p); i += 1 + i/64 {
+					p[i] = byte(random.Uint32())
 				}
-				for range random.IntN(40) {
-					p := make([]byte, random.IntN(3*tablePiece>>random.IntN(12)))
-					for i := 0; i < len(p); i += 1 + i/64 {
-						p[i] = byte(random.Uint32())
-					}
-					want = append(want, p...)
-					if err := table.Write(p); err != nil {
-						return err
-					}
-				}
-				return table.Finish()
-			}))
+				want = append(want, p...)
+				require.NoError(t, table.Write(p))
+			}
+			require.NoError(t, table.Finish())
 			requireContent(t, fs, path, want)
 		}
 	}

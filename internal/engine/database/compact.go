@@ -1,4 +1,4 @@
-package disk
+package database
 
 import (
 	"sync"
@@ -14,12 +14,14 @@ const (
 	compactAfter = 500 * time.Millisecond
 	// maxTables is the number of bulk commits after which compactions begin anyway: a read looks into each table.
 	maxTables = 32
-	// compactEvery is the interval at which the scheduler looks whether compactions may begin.
-	compactEvery = 100 * time.Millisecond
+	// compactRetry is the time after which a compaction that had to wait is tried again.
+	compactRetry = 100 * time.Millisecond
 )
 
-// scheduler lets Pebble compact as much as it wants, but not while the node catches up.
-type scheduler struct {
+// Compactions is the pebble.CompactionScheduler of one open database. It lets Pebble compact as much as it wants, but
+// not while the node catches up. Unlike Pebble's own scheduler, it does not wake an idle process. The zero value is
+// ready for use.
+type Compactions struct {
 	db     pebble.DBForCompaction
 	last   atomic.Int64 // time of the last bulk commit, in Unix nanoseconds
 	tables atomic.Int64 // bulk commits since a compaction ended
@@ -28,35 +30,20 @@ type scheduler struct {
 	mu     sync.Mutex
 	runs   int
 	ended  bool
-	stop   chan struct{}
+	retry  *time.Timer // nil: no compaction had to wait yet
 }
 
-// ingested takes notice of a bulk commit.
-func (s *scheduler) ingested() {
+// Postpone delays compactions because of a bulk commit.
+func (s *Compactions) Postpone() {
 	s.last.Store(time.Now().UnixNano())
 	s.tables.Add(1)
 }
 
 // Register begins to schedule the compactions of a database.
-func (s *scheduler) Register(_ int, db pebble.DBForCompaction) {
-	s.db, s.stop = db, make(chan struct{})
-	go func() {
-		tick := time.NewTicker(compactEvery)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-				s.ask()
-			case <-s.stop:
-				return
-			}
-		}
-	}()
-}
+func (s *Compactions) Register(_ int, db pebble.DBForCompaction) { s.db = db }
 
 // Unregister ends the scheduling. The database is not asked any more when it returns.
-func (s *scheduler) Unregister() {
-	close(s.stop)
+func (s *Compactions) Unregister() {
 	s.mu.Lock()
 	s.ended = true
 	s.mu.Unlock()
@@ -64,20 +51,26 @@ func (s *scheduler) Unregister() {
 	s.asking.Unlock() //nolint:staticcheck // it waits for ask
 }
 
-// TrySchedule reports whether a compaction may begin now.
-func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
+// TrySchedule reports whether a compaction may begin now. If not, the database is asked again later.
+func (s *Compactions) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	busy := s.tables.Load() < maxTables && time.Since(time.Unix(0, s.last.Load())) < compactAfter
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if busy || s.ended || s.runs >= s.db.GetAllowedWithoutPermission() {
-		return false, nil
+	switch {
+	case s.ended:
+	case !busy && s.runs < s.db.GetAllowedWithoutPermission():
+		s.runs++
+		return true, s
+	case s.retry == nil:
+		s.retry = time.AfterFunc(compactRetry, s.ask)
+	default:
+		s.retry.Reset(compactRetry)
 	}
-	s.runs++
-	return true, s
+	return false, nil
 }
 
 // ask begins the compactions for which the database waits.
-func (s *scheduler) ask() {
+func (s *Compactions) ask() {
 	s.asking.Lock()
 	defer s.asking.Unlock()
 	for {
@@ -94,7 +87,7 @@ func (s *scheduler) ask() {
 }
 
 // Done says that a compaction has ended.
-func (s *scheduler) Done() {
+func (s *Compactions) Done() {
 	s.tables.Store(0)
 	s.mu.Lock()
 	s.runs--
@@ -102,14 +95,14 @@ func (s *scheduler) Done() {
 	s.ask()
 }
 
-// UpdateGetAllowedWithoutPermission does nothing: the next tick will notice.
-func (*scheduler) UpdateGetAllowedWithoutPermission() {}
+// UpdateGetAllowedWithoutPermission does nothing: a compaction that waits is tried again anyway.
+func (*Compactions) UpdateGetAllowedWithoutPermission() {}
 
 // Started does nothing.
-func (*scheduler) Started() {}
+func (*Compactions) Started() {}
 
 // MeasureCPU does nothing.
-func (*scheduler) MeasureCPU(pebble.CompactionGoroutineKind) {}
+func (*Compactions) MeasureCPU(pebble.CompactionGoroutineKind) {}
 
 // CumulativeStats does nothing.
-func (*scheduler) CumulativeStats(pebble.CompactionGrantHandleStats) {}
+func (*Compactions) CumulativeStats(pebble.CompactionGrantHandleStats) {}

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package ledger
+package database
 
 import "github.com/cockroachdb/pebble/v2/vfs"
 
