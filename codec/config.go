@@ -141,6 +141,9 @@ func (c Configuration) ByPeer(p PeerID) (Member, bool) {
 	return Member{}, false
 }
 
+// Large reports whether the group has more than FewMembers members.
+func (c Configuration) Large() bool { return len(c.Members) > FewMembers }
+
 // Voters returns the number of voters.
 func (c Configuration) Voters() int {
 	n := 0

@@ -12,6 +12,7 @@ func (d *Driver) Ask(peer codec.PeerID, question codec.Message, reply func(codec
 	}
 	switch q := question.(type) {
 	case *codec.ReadIndex:
+		d.core.Awaits(peer)
 		d.readIndex(reply)
 	case *codec.Join:
 		reply(d.hint(d.core.Join(peer, *q)))

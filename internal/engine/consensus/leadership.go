@@ -38,6 +38,7 @@ type leadership struct {
 	joining       map[codec.RaftID]lease
 	expelled      map[codec.PeerID]uint64 // the tick until which a peer is removed under all its ids
 	waiting       []waiting
+	fanout        fanout
 }
 
 // peer is the leader's state of a member, beside the library's Progress.
@@ -52,6 +53,8 @@ type peer struct {
 	match      codec.Index    // last acknowledged index
 	grewAt     uint64         // tick in which match last grew
 	beatAt     uint64         // tick of the last heartbeat to a member without a vote; 0: none
+	askedAt    uint64         // tick of its last write or strong read; 0: never
+	delayed    *delayed       // nil: no append waits
 	superseded bool           // its peer joined under another id
 	leaving    uint64         // tick at which the request to remove it expires; 0: there is none
 }

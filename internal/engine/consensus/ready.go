@@ -170,14 +170,11 @@ func (c *Core) gatherMessages(b *batch, messages []*raftpb.Message) {
 			c.sendSnapshot(b, m)
 		case raftpb.MsgHeartbeatResp, raftpb.MsgTimeoutNow:
 			b.Now = append(b.Now, newMessage(m))
-		case raftpb.MsgApp, raftpb.MsgHeartbeat:
-			if m.GetType() == raftpb.MsgHeartbeat && !c.beats(codec.RaftID(m.GetTo())) {
-				continue
-			}
-			if b.decides || c.out != nil && c.out.decides {
-				b.After = append(b.After, newMessage(m))
-			} else {
-				b.Now = append(b.Now, newMessage(m))
+		case raftpb.MsgApp:
+			c.sendAppend(b, m)
+		case raftpb.MsgHeartbeat:
+			if c.beats(codec.RaftID(m.GetTo())) {
+				c.replicate(b, m)
 			}
 		default:
 			b.After = append(b.After, newMessage(m))
@@ -185,21 +182,13 @@ func (c *Core) gatherMessages(b *batch, messages []*raftpb.Message) {
 	}
 }
 
-// learnerBeat is the number of ticks between two heartbeats to a member without a vote. The leader does not need its
-// answers for elections and reads, and there may be hundreds of such members.
-const learnerBeat = 3
-
-// beats reports whether a heartbeat to a member is due.
-func (c *Core) beats(to codec.RaftID) bool {
-	if m, _ := c.members.Member(to); m.Role == codec.RoleVoter {
-		return true
+// replicate adds an append or heartbeat of a leader to b.
+func (c *Core) replicate(b *batch, m *raftpb.Message) {
+	if b.decides || c.out != nil && c.out.decides {
+		b.After = append(b.After, newMessage(m))
+	} else {
+		b.Now = append(b.Now, newMessage(m))
 	}
-	p := c.peer(to)
-	if p.beatAt != 0 && c.now-p.beatAt < learnerBeat {
-		return false
-	}
-	p.beatAt = c.now
-	return true
 }
 
 func newMessage(m *raftpb.Message) Message {

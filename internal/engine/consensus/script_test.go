@@ -136,3 +136,8 @@ func (s *script) status() {
 		}
 	}
 }
+
+// stateName returns a short form of the library's name for a state.
+func stateName(s fmt.Stringer) string {
+	return strings.ToLower(strings.TrimPrefix(s.String(), "State"))
+}

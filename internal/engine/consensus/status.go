@@ -1,9 +1,6 @@
 package consensus
 
 import (
-	"fmt"
-	"strings"
-
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/logmesh/logmesh/codec"
@@ -40,16 +37,15 @@ func (c *Core) Status() Status {
 	if !c.leading() {
 		return s
 	}
+	s.Peers = make([]PeerStatus, 0, len(c.members.Members))
 	c.others(func(id codec.RaftID, _ *peer, pr tracker.Progress) {
-		s.Peers = append(s.Peers, PeerStatus{ID: id, Match: codec.Index(pr.Match), State: stateName(pr.State), Active: c.active(id)})
+		s.Peers = append(s.Peers, PeerStatus{ID: id, Match: codec.Index(pr.Match), State: stateNames[pr.State], Active: c.active(id)})
 	})
 	return s
 }
 
-// stateName returns a short form of the library's name for a state.
-func stateName(s fmt.Stringer) string {
-	return strings.ToLower(strings.TrimPrefix(s.String(), "State"))
-}
+// stateNames has short forms of the library's names for states.
+var stateNames = [...]string{tracker.StateProbe: "probe", tracker.StateReplicate: "replicate", tracker.StateSnapshot: "snapshot"}
 
 // leader returns the leader that this member follows, or 0. A voter that loses its
 // leader stands for election. A standby or observer never does, and the library would

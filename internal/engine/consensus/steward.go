@@ -16,6 +16,7 @@ func (c *Core) steward() error {
 	if !c.leading() {
 		return nil
 	}
+	c.sendDelayed()
 	c.watchSnapshots()
 	c.look()
 	c.handOver()
