@@ -73,6 +73,7 @@ func (r *raftActor) requested(m execute) {
 	} else if r.leading == 0 || !r.core.TakesCommands() { // replay does not know yet of a leadership that has just begun
 		m.reply(codec.Answer{Status: codec.CallNotLeader, Leader: r.core.LeaderPeer()})
 	} else {
+		r.core.Awaits(m.peer)
 		r.replay.send(m)
 	}
 }
@@ -156,6 +157,7 @@ type leaderSearch struct {
 	until time.Time
 	done  func(codec.Answer, error)
 
+	first      []codec.PeerID // they end the search if they say that they lead
 	tried      map[codec.PeerID]bool
 	candidates []codec.PeerID
 	last       codec.Answer
@@ -171,7 +173,7 @@ func (s *leaderSearch) begin(first []codec.PeerID) {
 			s.candidates = append(s.candidates, p)
 		}
 	}
-	s.candidates = slices.Concat(s.candidates, first, bonds)
+	s.first, s.candidates = first, slices.Concat(s.candidates, first, bonds)
 	s.tried = map[codec.PeerID]bool{s.self: true, "": true}
 	s.last, s.err = codec.Answer{Status: codec.CallNotLeader}, errNobody
 	s.next()
@@ -191,7 +193,7 @@ func (s *leaderSearch) next() {
 	s.tried[peer] = true
 	s.network.Call(peer, s.m, left, func(a codec.Answer, err error) {
 		if s.err = err; err == nil {
-			if a.Status != codec.CallNotLeader && a.Status != codec.CallUnavailable {
+			if a.Status != codec.CallNotLeader && (a.Status != codec.CallUnavailable || a.Leader == peer && slices.Contains(s.first, peer)) {
 				s.done(a, nil)
 				return
 			}

@@ -29,8 +29,11 @@ const (
 
 // Messages to consensus.
 type (
-	// tick is the passing of Config.Tick. taken is called before the next is sent.
-	tick struct{ taken func() }
+	// tick is the passing of count times tickEvery. taken is called before the next is sent.
+	tick struct {
+		count int
+		taken func()
+	}
 	// raftIn is a message on a peer's Raft stream. done is called after it was handled.
 	raftIn struct {
 		peer codec.PeerID
@@ -78,7 +81,7 @@ type raftActor struct {
 	view atomic.Pointer[raftView]
 
 	// owned by the actor
-	founding       string    // what this node waits for before it founds or joins the group; see found. Empty: nothing
+	founding       string    // what this node waits for before it founds or joins the group; see tryFounding. Empty: nothing
 	foundAfter     time.Time // see foundingWait; zero: not known yet
 	core           *consensus.Core
 	settled        bool              // see unsettled
@@ -129,7 +132,7 @@ func (r *raftActor) Receive(m any) {
 		r.begin()
 	case tick:
 		m.taken()
-		r.tick()
+		r.tick(m.count)
 	case raftIn:
 		if r.core != nil {
 			r.raftIn(m)
@@ -202,13 +205,13 @@ func (r *raftActor) open() error {
 	return nil
 }
 
-func (r *raftActor) tick() {
+func (r *raftActor) tick(count int) {
 	if err := r.ledger.Damaged(); err != nil {
 		r.fail(err)
 		return
 	}
 	if r.founding != "" {
-		r.found()
+		r.tryFounding()
 		return
 	}
 	r.lookForQuorum()
@@ -225,7 +228,9 @@ func (r *raftActor) tick() {
 	}
 	r.suspend()
 	r.core.Replaced(r.network.Replaced())
-	r.core.Tick()
+	for range count {
+		r.core.Tick()
+	}
 	r.removeAbsent()
 	r.endRights()
 	r.noteEphemeral()
@@ -247,7 +252,7 @@ func (r *raftActor) tick() {
 	r.stepHeld()
 	r.sendProgress()
 	r.keepJoining()
-	r.lookForLeader()
+	r.lookForLeader(count)
 	r.rate.add(r.sched.Now(), r.core.Status().Commit)
 	r.Publish()
 }

@@ -26,9 +26,9 @@ const foundingWait = 12 * time.Second
 
 const foundingSearch = "looking for members of the group before it is founded"
 
-// found founds the group if this node has to. Otherwise this node joins as soon as it knows that another one has the
+// tryFounding founds the group if this node has to. Otherwise this node joins as soon as it knows that another one has the
 // group, or founds it.
-func (r *raftActor) found() {
+func (r *raftActor) tryFounding() {
 	may, wait := mayFound(r.network.Configured())
 	now := r.sched.Now()
 	if may && r.foundAfter.IsZero() {

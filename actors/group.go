@@ -219,14 +219,22 @@ func (g *Group) nonce() uint64 {
 
 const tickEvery = 100 * time.Millisecond
 
+// lazyTicks is the number of ticks that an observer gets at once, and any node without a vote in a large group. They
+// take no part in elections, and most of what an idle process costs is to wake it.
+const lazyTicks = 5
+
 // tickOn sends a tick to consensus every tickEvery, unless the previous one still waits.
 func (g *Group) tickOn() {
-	g.cfg.Scheduler.AfterFunc(tickEvery, func() {
+	count := 1
+	if v := g.view(); v != nil && v.role != codec.RoleVoter && (g.cfg.Role == codec.RoleObserver || v.members.Large()) {
+		count = lazyTicks
+	}
+	g.cfg.Scheduler.AfterFunc(time.Duration(count)*tickEvery, func() {
 		if g.ctx.Err() != nil {
 			return
 		}
 		if g.ticking.CompareAndSwap(false, true) {
-			g.send(&g.consensus.env, tick{func() { g.ticking.Store(false) }})
+			g.send(&g.consensus.env, tick{count, func() { g.ticking.Store(false) }})
 		}
 		g.tickOn()
 	})

@@ -283,7 +283,7 @@ func TestMailboxesAreBounded(t *testing.T) {
 		synctest.Wait()
 		mine := x.cfg.Ledger.RaftID()
 		proceed := make(chan struct{})
-		x.consensus.send(tick{func() { <-proceed }}) // consensus waits
+		x.consensus.send(tick{1, func() { <-proceed }}) // consensus waits
 		x.coordinator.send(offered{done: func() { <-proceed }})
 		synctest.Wait()
 		for range 3 * maxRaft {

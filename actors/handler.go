@@ -42,8 +42,8 @@ func (g *Group) Refused(peer codec.PeerID, err error) {
 
 // AvailabilityAsked: a peer asked by gossip which blocks this node has.
 func (g *Group) AvailabilityAsked(req codec.AvailabilityRequest) {
-	if req.Requester == g.cfg.Self || !g.running() {
-		return
+	if req.Requester == g.cfg.Self || !g.running() || !g.cfg.Ledger.HasRaftView() && g.cfg.Ledger.Head().Blocks == 0 {
+		return // a node that has nothing yet does not connect to say so
 	}
 	if log := g.cfg.Ledger.LogID(); !req.Log.IsZero() && req.Log != log || g.denied(req.Requester, codec.TypeAvailabilityRequest) != nil {
 		return

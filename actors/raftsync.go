@@ -53,6 +53,8 @@ func (r *raftActor) syncDone(err error) {
 		}
 		if err != nil {
 			r.fail(err)
+		} else {
+			r.keepJoining()
 		}
 	default:
 		r.stepHeld()
@@ -86,13 +88,13 @@ func (r *raftActor) stepHeld() {
 
 // lookForLeader asks the peers when no leader was heard for several election timeouts.
 // This node may have been away until the log was past it.
-func (r *raftActor) lookForLeader() {
+func (r *raftActor) lookForLeader(ticks int) {
 	waits := !r.wasMember && r.sched.Now().Sub(r.answeredAt) < joinTimeout // a leader only writes to members
 	if r.core.Status().LeaderID != 0 || waits {
 		r.leaderless, r.leaderlessMax = 0, noLeaderTicks
 		return
 	}
-	r.leaderless++
+	r.leaderless += ticks
 	if r.leaderless >= r.leaderlessMax && !r.syncing {
 		r.leaderless, r.leaderlessMax = 0, min(2*r.leaderlessMax, maxNoLeaderTicks)
 		r.sync(syncWanted{why: "no leader is heard", behind: fewBlocks})

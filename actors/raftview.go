@@ -105,7 +105,7 @@ func (r *raftActor) sendProgress() {
 
 // distant reports whether a node with a role needs no bond with a member.
 func distant(c codec.Configuration, own codec.Role, m codec.Member) bool {
-	return len(c.Members) > codec.FewMembers && own != codec.RoleVoter && m.Role != codec.RoleVoter
+	return c.Large() && own != codec.RoleVoter && m.Role != codec.RoleVoter
 }
 
 // progressed stores a member's report about itself. The map is never changed, so that
