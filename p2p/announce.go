@@ -16,7 +16,7 @@ import (
 
 // Limits of announcements.
 const (
-	lookInterval = time.Second      // between checks of roles, log ids and own addresses for changes
+	lookInterval = tendEvery        // between checks of roles, log ids and own addresses for changes
 	addrTTL      = 10 * time.Minute // lifetime of an announced address
 	authorRate   = 5                // announcements per second that are relayed for one author
 	authorBurst  = 20
@@ -34,15 +34,18 @@ type announcer struct {
 	rates     *buckets      // of announcements, by author
 	relays    *buckets      // of new authors, by the member or bootstrap peer that relays them
 	strangers *rate.Limiter // of new authors that other peers relay
+	plain     *rate.Limiter // of the announcements of plain nodes in a crowd
 
-	last uint64 // our sequence number; owned by announceLoop
+	// owned by announceLoop
+	last    uint64 // our sequence number
+	repeats repeats
 }
 
 func newAnnouncer(n *Net) (*announcer, error) {
 	a := &announcer{
 		net: n, again: make(chan struct{}, 1), came: make(chan struct{}, 1),
 		sequences: newSequences(), rates: newBuckets(authorRate, authorBurst),
-		relays: newBuckets(relayPerSec, relayAtOnce), strangers: rate.NewLimiter(authorsPerSec, authorsAtOnce),
+		relays: newBuckets(relayPerSec, relayAtOnce), strangers: rate.NewLimiter(authorsPerSec, authorsAtOnce), plain: newCrowdLimit(),
 	}
 	var err error
 	if a.topic, err = n.gossip.join(networkTopics+n.network.String(), a.validate); err != nil {
@@ -51,7 +54,6 @@ func newAnnouncer(n *Net) (*announcer, error) {
 	n.wg.Go(a.announceLoop)
 	a.serve(n.ctx, &n.wg, func(msg *pubsub.Message) {
 		if m, ok := msg.ValidatorData.(*codec.Announcement); ok {
-			n.clocks.heard(msg.GetFrom(), m.Seq, time.Now())
 			a.heard(msg.GetFrom(), m)
 		}
 	}, func(peer.ID) { kick(a.came) })
@@ -68,17 +70,17 @@ func (a *announcer) announceLoop() {
 	defer look.Stop()
 	s := schedule{timer: time.NewTimer(0), nodes: a.net.nodes.count}
 	defer s.timer.Stop()
-	said, where := a.tags(), a.addrs()
+	tags, addrs := a.tags(), a.addrs()
 	for {
 		select {
 		case <-a.net.ctx.Done():
 			return
 		case <-s.timer.C:
-			said, where = a.tags(), a.addrs()
-			a.announce(said, where)
+			tags, addrs = a.tags(), a.addrs()
+			a.announce(tags, addrs)
 			s.announced(time.Now())
 		case <-look.C:
-			changed := !slices.EqualFunc(a.tags(), said, func(a, b codec.GroupTag) bool {
+			changed := !slices.EqualFunc(a.tags(), tags, func(a, b codec.GroupTag) bool {
 				return a.Group == b.Group && a.Log == b.Log && a.Role == b.Role
 			})
 			if changed {
@@ -86,7 +88,7 @@ func (a *announcer) announceLoop() {
 					g.Rebond()
 				}
 			}
-			if changed || !slices.Equal(slices.Sorted(slices.Values(a.addrs())), slices.Sorted(slices.Values(where))) {
+			if changed || !slices.Equal(slices.Sorted(slices.Values(a.addrs())), slices.Sorted(slices.Values(addrs))) {
 				s.changed(time.Now())
 			}
 		case <-a.again:
@@ -120,21 +122,27 @@ func (a *announcer) tags() []codec.GroupTag {
 
 // check reports an error if the node offers too much for an announcement.
 func (a *announcer) check() error {
-	_, err := a.encode(a.tags(), a.addrs(), 0)
+	_, err := codec.Encode(a.announcement(a.tags(), a.addrs(), 0))
 	return err
 }
 
-func (a *announcer) encode(tags []codec.GroupTag, addrs []string, seq uint64) ([]byte, error) {
-	return codec.Encode(&codec.Announcement{
+func (a *announcer) announcement(tags []codec.GroupTag, addrs []string, seq uint64) *codec.Announcement {
+	return &codec.Announcement{
 		Peer: a.net.self, Addrs: addrs, Seq: seq, Groups: tags, Version: codec.NewestVersion,
 		Tags: a.net.Tags(), Services: a.net.mesh.offers(),
-	})
+	}
 }
 
+// announce publishes an announcement, unless a crowd can do without it.
 func (a *announcer) announce(tags []codec.GroupTag, addrs []string) {
+	now := time.Now()
 	// The number grows, also over restarts, unless the clock was set back.
-	a.last = max(a.last+1, uint64(time.Now().UnixMicro()))
-	data, err := a.encode(tags, addrs, a.last)
+	a.last = max(a.last+1, uint64(now.UnixMicro()))
+	m := a.announcement(tags, addrs, a.last)
+	if !a.repeats.due(m, now, a.net.nodes.plainEvery()) {
+		return
+	}
+	data, err := codec.Encode(m)
 	if err == nil {
 		err = a.topic.topic.Publish(a.net.ctx, data)
 	}
@@ -154,7 +162,7 @@ func (a *announcer) addrs() []string {
 // validate accepts an announcement that its author signed about itself. It
 // rejects a message that no honest node sends, which lowers the relay's score. It
 // only ignores an old or too frequent message, because an honest relay may not
-// know. It also ignores new authors when relay has introduced too many.
+// know. It also ignores new authors when relay has introduced too many, and most plain nodes in a crowd.
 func (a *announcer) validate(_ context.Context, relay peer.ID, msg *pubsub.Message) pubsub.ValidationResult {
 	author := msg.GetFrom()
 	var m codec.Announcement
@@ -166,6 +174,15 @@ func (a *announcer) validate(_ context.Context, relay peer.ID, msg *pubsub.Messa
 	}
 	if author != a.net.id && (!a.introduced(author, relay) || !a.sequences.grows(author, m.Seq) || !a.rates.take(author)) {
 		return pubsub.ValidationIgnore
+	}
+	if author != a.net.id && a.net.nodes.spares(author, &m) {
+		if !a.plain.Allow() {
+			return pubsub.ValidationIgnore
+		}
+		if !a.net.relaysInCrowd() {
+			a.heard(author, &m)
+			return pubsub.ValidationIgnore
+		}
 	}
 	msg.ValidatorData = &m
 	return pubsub.ValidationAccept
@@ -190,6 +207,7 @@ func (a *announcer) forget(now time.Time) {
 }
 
 func (a *announcer) heard(p peer.ID, m *codec.Announcement) {
+	a.net.clocks.heard(p, m.Seq, time.Now())
 	if a.net.nodes.hear(p, m, time.Now()) {
 		a.net.wakeMesh()
 	}
@@ -224,10 +242,6 @@ const (
 	announceGap  = time.Second           // between two announcements for new peers
 	announceEach = 50 * time.Millisecond // for each peer that may announce to a new one too, up to announceGap
 )
-
-// crowd is the number of nodes from which on a node saves gossip and connections. The work for all would grow with the
-// square of their number.
-const crowd = 16
 
 // schedule has the time of the next announcement.
 type schedule struct {

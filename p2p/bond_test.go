@@ -27,6 +27,7 @@ func TestTwoNodesBond(t *testing.T) {
 
 // Three nodes find each other, although each knows only the first.
 func TestNodesFindEachOtherByGossip(t *testing.T) {
+	t.Parallel()
 	a := start(t, 1, nil)
 	b := start(t, 2, nil, a)
 	c := start(t, 3, nil, a)
@@ -144,6 +145,7 @@ func refused(t *testing.T, m, other *member, field, theirs string) {
 // A node with the wrong key gets a clear error and no other data. The member's
 // Handler gets one refusal, although the node keeps trying.
 func TestWrongKey(t *testing.T) {
+	t.Parallel()
 	a := start(t, 1, nil)
 	b := start(t, 2, func(c *GroupConfig) { c.Key = groupKey(2) }, a)
 	for _, m := range []*member{a, b} {

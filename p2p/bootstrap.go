@@ -60,9 +60,9 @@ func (b *bootstrap) has(p peer.ID) bool {
 	return slices.ContainsFunc(b.list, func(a bootstrapAddr) bool { return a.id == p })
 }
 
-// found records who answers at an address. It returns the id of the peer that is not at any address any more, or an
+// record notes who answers at an address. It returns the id of the peer that is not at any address any more, or an
 // empty one.
-func (b *bootstrap) found(i int, id peer.ID) (gone peer.ID) {
+func (b *bootstrap) record(i int, id peer.ID) (gone peer.ID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	old := b.list[i].id
@@ -100,7 +100,7 @@ func (n *Net) searchPeer(i int, addr ma.Multiaddr, nobody peer.ID) {
 			if id := n.whoAnswers(n.ctx, addr, nobody); id != "" && id != last {
 				last = id
 				n.log.Debug("a configured peer answers", "addr", addr.String(), "peer", id.String())
-				n.foundPeer(id, n.bootstrap.found(i, id))
+				n.foundPeer(id, n.bootstrap.record(i, id))
 			}
 		}
 		select {

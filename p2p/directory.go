@@ -17,22 +17,26 @@ import (
 
 const (
 	// silence is the time after which a node that announces nothing more and is not connected
-	// counts as gone. Nodes announce themselves every 10 s.
+	// counts as gone. Nodes announce themselves every 10 s; for plain nodes in a crowd, see crowd.go.
 	silence = 35 * time.Second
 	// acquaintances is the number of connections below which a node connects to others that
 	// announce themselves. So the network holds together when some nodes fail, and the nodes
 	// of a small network know all round trips.
-	acquaintances = 16
-	// joinTime is how long a node in a crowd waits for its admission to a group before it connects to acquaintances.
-	joinTime = 20 * time.Second
+	acquaintances      = 16
+	crowdAcquaintances = 6 // replaces it in a crowd
+	// joinTime is how long a node waits for its admission to a group before it connects to acquaintances. It may be
+	// one of a crowd without knowing that yet.
+	joinTime = 2 * time.Minute
 )
 
 // directory has the nodes of the network that announce themselves.
 type directory struct {
-	mu    sync.Mutex
-	nodes map[peer.ID]*entry
-	met   map[peer.ID]bool // peers that were connected, so that their addresses are proved
-	lost  map[peer.ID]bool // nodes whose last connection has ended; they are not listed until a new one works
+	mu      sync.Mutex
+	nodes   map[peer.ID]*entry
+	members map[codec.GroupID]int // see know
+	older   bool                  // an entry is of an older program
+	met     map[peer.ID]bool      // peers that were connected, so that their addresses are proved
+	lost    map[peer.ID]bool      // nodes whose last connection has ended; they are not listed until a new one works
 }
 
 // An entry is a node's last announcement. It is immutable.
@@ -43,23 +47,26 @@ type entry struct {
 	services []string
 	groups   []codec.GroupTag
 	heard    time.Time
+	plain    bool // see isPlain
+	older    bool // its program expects an announcement of each node every 10 s
 }
 
 func newDirectory() *directory {
-	return &directory{nodes: map[peer.ID]*entry{}, met: map[peer.ID]bool{}, lost: map[peer.ID]bool{}}
+	return &directory{nodes: map[peer.ID]*entry{}, met: map[peer.ID]bool{}, lost: map[peer.ID]bool{}, members: map[codec.GroupID]int{}}
 }
 
 // hear records an announcement. It reports whether the node offers or calls itself something
 // else than before.
 func (d *directory) hear(p peer.ID, m *codec.Announcement, now time.Time) (changed bool) {
 	e := &entry{name: m.Peer, addrs: dialable(p, m.Addrs), tags: m.Tags, services: m.Services, groups: m.Groups, heard: now}
+	e.plain, e.older = isPlain(m), m.Version < codec.RestrictedVersion
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	last := d.nodes[p]
 	if last == nil && len(d.nodes) >= maxAuthors && !d.met[p] {
 		return false
 	}
-	d.nodes[p] = e
+	d.nodes[p], d.older = e, d.older || e.older
 	return last == nil || !slices.Equal(last.tags, e.tags) || !slices.Equal(last.services, e.services) ||
 		!slices.EqualFunc(last.groups, e.groups, func(a, b codec.GroupTag) bool {
 			return a.Group == b.Group && string(a.Services) == string(b.Services)
@@ -104,15 +111,39 @@ func (d *directory) forget(now time.Time, connected func(peer.ID) bool) (changed
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	before := len(d.nodes)
-	maps.DeleteFunc(d.nodes, func(p peer.ID, e *entry) bool { return now.Sub(e.heard) > silence && !connected(p) })
+	plainSilence := max(silence, plainMissed*d.plainWait())
+	older := false
+	maps.DeleteFunc(d.nodes, func(p peer.ID, e *entry) bool {
+		older = older || e.older
+		quiet := now.Sub(e.heard)
+		return quiet > silence && (!e.plain || quiet > plainSilence) && !connected(p)
+	})
+	d.older = older
 	return len(d.nodes) < before
 }
 
-// count returns the number of nodes.
+// know sets the number of the other members of a group.
+func (d *directory) know(group codec.GroupID, members int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.members[group] = members; members == 0 {
+		delete(d.members, group)
+	}
+}
+
+// count returns the number of other nodes: those that were heard, or the members of the largest group.
 func (d *directory) count() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return len(d.nodes)
+	return d.countLocked()
+}
+
+func (d *directory) countLocked() int {
+	count := len(d.nodes)
+	for _, members := range d.members {
+		count = max(count, members)
+	}
+	return count
 }
 
 // all returns the entries of the nodes that are not lost.
@@ -169,15 +200,16 @@ func (n *Net) reach(ctx context.Context, p peer.ID) error {
 	return err
 }
 
-// acquaints reports whether the node needs more connections. In a crowd, half of the acquaintances are enough.
+// acquaints reports whether the node needs more connections.
 func (n *Net) acquaints() bool {
 	few := acquaintances
 	if n.nodes.count() > crowd {
-		few /= 2
-		joins := func(g *Group) bool { return g.cfg.Role() == 0 && time.Since(g.since) < joinTime }
-		if n.alive.busy() || slices.ContainsFunc(n.open(), joins) {
+		if few = crowdAcquaintances; n.alive.busy() {
 			return false
 		}
+	}
+	if slices.ContainsFunc(n.open(), func(g *Group) bool { return g.cfg.Role() == 0 && time.Since(g.since) < joinTime }) {
+		return false
 	}
 	return len(n.host.Network().Peers()) < few
 }
@@ -218,7 +250,7 @@ func (n *Net) connectPeers() {
 			next[p] = time.Now().Add(waits[p].wait())
 		})
 	}
-	tick := time.NewTicker(tendEvery / 4)
+	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
 	for i := 0; ; i++ {
 		select {
@@ -236,7 +268,7 @@ func (n *Net) connectPeers() {
 		for _, p := range n.nodes.allLost() {
 			dial(p)
 		}
-		if i%4 == 0 && n.acquaints() && len(n.dials) < strangeDials/2 {
+		if i%3 == 0 && n.acquaints() && len(n.dials) < strangeDials/2 {
 			for p := range n.nodes.all() { // in random order
 				if !n.connected(p) {
 					dial(p)

@@ -39,7 +39,8 @@
 // when the peer is new or its bond was lost, and then after waits of 100 ms to 5 s
 // with jitter. Keepers of Config.Peers and of the members that Know names never stop.
 // For a peer that was bonded, the keeper stops 5 minutes after the peer's last sign of
-// life. For any other peer that announced the group, it stops after one minute. If two
+// life. For any other peer that announced the group, it stops after one minute. A node without a vote
+// dials only some peers if there are many: see neighbours.go. If two
 // peers discover each other, the one with the smaller id dials first. TCP is tried
 // before QUIC, over which a stream is slower.
 //

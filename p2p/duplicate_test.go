@@ -24,6 +24,7 @@ func (r *recorder) duplicateOf(by codec.PeerID) *DuplicateError {
 // Of two processes with one identity the first keeps its bonds, and the second learns
 // where the first is.
 func TestDuplicateIsRefused(t *testing.T) {
+	t.Parallel()
 	a := start(t, 1, nil)
 	b := start(t, 2, nil, a)
 	first := start(t, 3, nil, a)
@@ -50,6 +51,7 @@ func TestDuplicateIsRefused(t *testing.T) {
 // The connection of a process that is gone may stay open for a while. It does not keep
 // the next process of the same node out.
 func TestRestartIsNoDuplicate(t *testing.T) {
+	t.Parallel()
 	a := start(t, 1, nil)
 	before := start(t, 3, nil, a)
 	bonded(t, a, before)

@@ -29,8 +29,8 @@ const (
 	maxAuthors    = 4096                // authors with a remembered sequence number
 	authorQuiet   = 45 * time.Second    // after which an author may use lower numbers: its clock may have jumped back
 	validatorWait = 5 * time.Second     // for one message
-	heartbeat     = 500 * time.Millisecond
-	maxOffered    = 100 // messages of a topic in one offer; their ids must fit into an RPC, or else the peer disconnects
+	heartbeat     = 2 * checkEvery      // see tendEvery
+	maxOffered    = 100                 // messages of a topic in one offer; their ids must fit into an RPC, or else the peer disconnects
 )
 
 // gossip is the node's pubsub. Its settings make small networks, of two to six
@@ -47,9 +47,9 @@ func newGossip(n *Net) (*gossip, error) {
 	f := &filter{of: map[peer.ID]map[string]bool{}, connected: n.connected}
 	tracer := &gossipTracer{mesh: map[meshPeer]bool{}}
 	params := pubsub.DefaultGossipSubParams()
-	params.HeartbeatInterval = heartbeat
-	params.HistoryLength = 12 // heartbeats for which peers can request a message
-	params.HistoryGossip = 6  // heartbeats for which a message is offered
+	params.HeartbeatInterval, params.HeartbeatInitialDelay = heartbeat, checkEvery
+	params.HistoryLength = 9 // heartbeats for which peers can request a message
+	params.HistoryGossip = 5 // heartbeats for which a message is offered
 	params.MaxIHaveLength = maxOffered
 	params.D, params.Dlo, params.Dhi, params.Dscore, params.Dout, params.Dlazy = 4, 3, 6, 3, 1, 3
 	params.GossipFactor = 0.1
@@ -82,7 +82,7 @@ func scores() (*pubsub.PeerScoreParams, *pubsub.PeerScoreThresholds) {
 		BehaviourPenaltyWeight:    -1,
 		BehaviourPenaltyThreshold: 6,
 		BehaviourPenaltyDecay:     0.9,
-		DecayInterval:             time.Second,
+		DecayInterval:             tendEvery,
 		DecayToZero:               0.01,
 		RetainScore:               time.Minute, // of a disconnected peer
 	}

@@ -16,6 +16,7 @@ import (
 // A request that is broadcast reaches all members, and their replies come back,
 // although each node knew only the first.
 func TestRequestAndReply(t *testing.T) {
+	t.Parallel()
 	a := start(t, 1, nil)
 	b := start(t, 2, nil, a)
 	c := start(t, 3, nil, a)
@@ -42,6 +43,7 @@ func TestRequestAndReply(t *testing.T) {
 
 // A node that opens the group later than its peers is found too.
 func TestGroupOpenedLater(t *testing.T) {
+	t.Parallel()
 	n := startNet(t, config(1))
 	b := start(t, 2, nil, &member{net: n})
 	c := start(t, 3, nil, &member{net: n})

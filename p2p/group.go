@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	random "math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -181,23 +182,35 @@ func (g *Group) Version(name codec.PeerID) uint64 {
 // strangers cannot displace them. Each call replaces the last list.
 func (g *Group) Know(members []codec.Member) {
 	known := map[peer.ID]bool{}
-	for _, m := range members {
+	needsAll := len(members) <= codec.FewMembers || g.cfg.Role() == codec.RoleVoter
+	for _, i := range random.Perm(len(members)) { // or all nodes would choose the same neighbours
+		m := &members[i]
 		p, err := decodePeer(m.Peer)
 		if err != nil || p == g.net.id {
 			continue
 		}
 		known[p] = true
+		voter := m.Role == codec.RoleVoter
+		if g.linked(p, func(l *link) bool {
+			return l.member && l.voter == voter && slices.Equal(l.listed, m.Addrs) && (l.bond != nil || !needsAll)
+		}) {
+			continue // a large group changes often, and one member at a time
+		}
 		g.want(p, func(l *link) {
-			l.member, l.voter = true, m.Role == codec.RoleVoter
+			l.member, l.voter, l.listed = true, voter, m.Addrs
 			if addrs := dialable(p, m.Addrs); len(addrs) > 0 {
 				l.addrs = addrs
 			}
 		})
 	}
+	g.net.nodes.know(g.id, len(known))
 	g.mu.Lock()
 	for p, l := range g.links {
 		if l.member && !known[p] {
 			l.member, l.voter, l.heard = false, false, time.Now()
+			if l.distant {
+				kick(l.poke) // its keeper waits without a limit
+			}
 			g.net.host.ConnManager().Unprotect(p, g.tag())
 		}
 		right, _ := g.rightOf(l.name)
@@ -250,6 +263,7 @@ func (g *Group) leave() {
 	n.mu.Lock()
 	delete(n.groups, g.id)
 	n.mu.Unlock()
+	n.nodes.know(g.id, 0)
 	n.ads.announceNow()
 }
 

@@ -274,14 +274,17 @@ func timelessCertificate() *x509.Certificate {
 	}
 }
 
+// quicDelay is longer than a handshake on a busy machine, to which a second one would only add work.
+const quicDelay = 2 * time.Second
+
 // rankDials tries TCP first, because a stream over TCP is several times as fast as over
-// QUIC. It tries QUIC if TCP does not answer soon.
+// QUIC. It tries QUIC if TCP is refused, or does not answer within quicDelay.
 func rankDials(addrs []ma.Multiaddr) []network.AddrDelay {
 	out := make([]network.AddrDelay, len(addrs))
 	for i, addr := range addrs {
 		out[i].Addr = addr
 		if _, err := addr.ValueForProtocol(ma.P_TCP); err != nil {
-			out[i].Delay = 300 * time.Millisecond
+			out[i].Delay = quicDelay
 		}
 	}
 	return out

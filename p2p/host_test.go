@@ -159,6 +159,7 @@ func TestCertificateIsValidAtAnyTime(t *testing.T) {
 // The wrong group key is told apart over QUIC too, where resets travel
 // differently.
 func TestWrongKeyOverQUIC(t *testing.T) {
+	t.Parallel()
 	cfg := config(1)
 	cfg.Listen = []string{"/ip4/127.0.0.1/udp/0/quic-v1"}
 	a := open(t, startNet(t, cfg), nil)

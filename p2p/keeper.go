@@ -41,15 +41,18 @@ func (g *Group) keep(l *link) {
 		if b != nil || distant {
 			l.failing = failing{}
 		}
-		l.trying = b == nil && rest <= 0 && !distant
+		l.trying, l.distant = b == nil && rest <= 0 && !distant, distant
+		member := l.member
 		g.mu.Unlock()
 		switch {
 		case b != nil:
 			waits.reset()
 			polite = true
 			g.pause(0, changed, nil)
+		case distant && member:
+			g.pause(0, changed, l.poke) // see findNeighbour
 		case distant:
-			g.pause(jitter(neighboursLook), changed, l.poke)
+			g.pause(jitter(forgetStranger), changed, l.poke)
 		case rest > 0:
 			g.pause(rest, changed, nil)
 		case polite && !bootstrap && g.net.id > l.peer:

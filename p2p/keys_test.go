@@ -13,6 +13,7 @@ import (
 // The key of a group changes while its nodes run: each gets the new one, and then the old one goes. All see each other's
 // services at each step. A node with the old key alone is refused at the end.
 func TestKeyChanges(t *testing.T) {
+	t.Parallel()
 	a := start(t, 1, nil)
 	b := start(t, 2, nil, a)
 	c := start(t, 3, nil, a, b)

@@ -31,11 +31,14 @@ type link struct {
 	guide     bool           // takes their place: see Group.guide
 	member    bool           // in the group's configuration
 	voter     bool           // the same, with a vote
+	listed    []string       // the addresses in the configuration
 	right     codec.Right    // see GroupConfig.Right
 	key       codec.Hash     // id of the group key of the last bond
 	heard     time.Time      // when it was last announced, or last bonded
 	keeping   bool           // a keeper runs
 	trying    bool           // it tries to make a bond
+	distant   bool           // it waits because this node needs no bond with the peer
+	chosen    bool           // this node looks for the group there: see findNeighbour
 	poke      chan struct{}  // makes the keeper try now
 	changed   chan struct{}  // closed, and replaced, when bond changes
 
@@ -141,8 +144,8 @@ func (g *Group) heardCount() int {
 
 // establish records that p proved the key, with its claims and its incarnation.
 // It reports false if the connection or the group has closed already.
-func (g *Group) establish(p peer.ID, nonce codec.Hash, said codec.Proof, key codec.Hash) bool {
-	theirs, log := incarnation(nonce[:16]), said.Log
+func (g *Group) establish(p peer.ID, nonce codec.Hash, proof codec.Proof, key codec.Hash) bool {
+	theirs, log := incarnation(nonce[:16]), proof.Log
 	right, _ := g.rightOf(codec.PeerID(p.String()))
 	g.mu.Lock()
 	if g.closed || g.keyOf(key) == nil { // SetKeys may have replaced it meanwhile
@@ -164,7 +167,7 @@ func (g *Group) establish(p peer.ID, nonce codec.Hash, said codec.Proof, key cod
 		g.endLocked(l)
 	}
 	b := &bond{
-		peer: p, name: l.name, theirs: theirs, version: min(said.Version, g.speaks.newest),
+		peer: p, name: l.name, theirs: theirs, version: min(proof.Version, g.speaks.newest),
 		log: log, key: key, notified: make(chan struct{}),
 	}
 	b.ctx, b.cancel = context.WithCancel(g.ctx)

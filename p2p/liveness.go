@@ -14,6 +14,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 	goyamux "github.com/libp2p/go-yamux/v5"
 	"github.com/quic-go/quic-go"
+
+	"github.com/logmesh/logmesh/codec"
 )
 
 const (
@@ -23,7 +25,7 @@ const (
 	// busyFor what is not urgent.
 	lateness = 150 * time.Millisecond
 	busyFor  = 2 * time.Second
-	// tripEvery is the longest time between two measurements of a round trip.
+	// tripEvery is the longest time between two measurements of a round trip to a peer that does not rest.
 	tripEvery = 4 * time.Second
 	// maxMissed is the number of intervals without a sign of life after which a peer is silent.
 	maxMissed = 4
@@ -184,7 +186,7 @@ func (l *liveness) due(p peer.ID, rest int) bool {
 	defer l.mu.Unlock()
 	v := l.of(p)
 	v.rest = rest
-	return v.missed > 0 || time.Since(v.tripAt) > tripEvery
+	return v.missed > 0 || time.Since(v.tripAt) > time.Duration(1+rest)*tripEvery
 }
 
 // watchPeers checks and pings the connected peers until the node closes.
@@ -221,20 +223,45 @@ func (n *Net) watchPeers() {
 	}
 }
 
-// distantRest is the number of checks for which a peer rests that this node does not need.
-const distantRest = 8
+// These are the numbers of checks for which a peer rests in a crowd.
+const (
+	voterRest   = 4 // for a member without a vote, which gets a report of each voter every second
+	distantRest = 8 // of a peer that this node does not need
+)
+
+// waitsAfter is the time after which a node that is no member yet may be one of many that wait.
+const waitsAfter = 3 * time.Second
 
 // restOf returns for how many checks the peer of a connection need not be pinged after a sign of life. In a crowd, a node
-// watches only the voters, the configured peers, and those with which it has streams of functions or of a catch-up closely.
+// watches only the voters, the configured peers, and those with which it has streams of package mesh closely. A node
+// that waits for its admission watches only the latter.
 func (n *Net) restOf(c network.Conn) int {
-	if n.nodes.count() <= crowd || n.bootstrap.has(c.RemotePeer()) || n.linked(c.RemotePeer(), (*link).needed) {
+	used := func(s network.Stream) bool { return s.Protocol() == protoMesh }
+	switch groups := n.open(); {
+	case slices.ContainsFunc(c.GetStreams(), used):
+	case len(groups) == 1 && groups[0].cfg.Role() == 0 && time.Since(groups[0].since) > waitsAfter:
+		return distantRest
+	case n.nodes.count() > crowd:
+		return n.restInCrowd(c.RemotePeer(), groups)
+	}
+	return 0
+}
+
+func (n *Net) restInCrowd(p peer.ID, groups []*Group) int {
+	rest := distantRest
+	if n.bootstrap.has(p) && len(groups) == 0 {
 		return 0
 	}
-	used := func(s network.Stream) bool { return s.Protocol() == protoMesh || s.Protocol() == protoSync }
-	if slices.ContainsFunc(c.GetStreams(), used) {
-		return 0
+	for _, g := range groups {
+		switch {
+		case !g.linked(p, (*link).needed):
+		case g.cfg.Role() == codec.RoleVoter:
+			return 0
+		default:
+			rest = voterRest
+		}
 	}
-	return distantRest
+	return rest
 }
 
 // connState is the state of the connections to a peer.

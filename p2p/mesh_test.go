@@ -50,6 +50,7 @@ func exchanged(c io.ReadWriter, text string) error {
 
 // A service is announced to all nodes, and withdrawn when its listener closes.
 func TestMeshService(t *testing.T) {
+	t.Parallel()
 	a := startNet(t, config(1))
 	b := startNet(t, config(2, a.Addrs()...))
 	l := listen(t, a.mesh, "echo", echo)
@@ -164,6 +165,7 @@ func TestListenTwiceOverQUIC(t *testing.T) {
 
 // H6: only members see and use the services of a group.
 func TestMeshOfGroup(t *testing.T) {
+	t.Parallel()
 	a := start(t, 1, nil)
 	b := start(t, 2, nil, a)
 	stranger := startNet(t, config(3, a.net.Addrs()...))
@@ -211,6 +213,7 @@ func TestTooManyServices(t *testing.T) {
 
 // A change wakes those who look for the service, and a new round trip wakes nobody.
 func TestLookupWakes(t *testing.T) {
+	t.Parallel()
 	a := startNet(t, config(1))
 	b := startNet(t, config(2, a.Addrs()...))
 	listed(t, b.mesh, "", 2)

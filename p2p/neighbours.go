@@ -3,18 +3,17 @@ package p2p
 import (
 	"errors"
 	"math/rand/v2"
-	"time"
 
 	"github.com/logmesh/logmesh/codec"
 )
 
 // Voters have a bond with each member. Two members without a vote need none with each other: the voters send them
 // the log, and a few others help with a catch-up. So in a group of more than codec.FewMembers, such members only make
-// bonds with some others. Otherwise the number of bonds would grow with the square of the number of members.
+// bonds with some others. Otherwise the number of bonds would grow with the square of the number of members. For the same
+// reason they leave the peers that are no members to the voters, unless there are only a few.
 const (
-	neighbours     = 8                // bonds that a member without a vote makes with others of its kind
-	neighboursLook = 30 * time.Second // until it looks again whether it has enough
-	farAnswers     = 2                // expected number of others that answer a request although they have no bond with its author
+	neighbours = 4 // bonds that a member without a vote makes with others of its kind
+	farAnswers = 2 // expected number of others that answer a request although they have no bond with its author
 )
 
 var errDistant = errors.New("this node needs no bond with the peer")
@@ -24,27 +23,66 @@ func (l *link) needed() bool { return l.bootstrap || l.guide || l.voter }
 
 // distantLocked reports whether this node needs no bond with a peer. g.mu is held.
 func (g *Group) distantLocked(l *link) bool {
-	if len(g.links) < codec.FewMembers || l.bond != nil || l.needed() || g.cfg.Role() == codec.RoleVoter {
+	if len(g.links) <= neighbours || l.bond != nil || l.needed() || g.cfg.Role() == codec.RoleVoter {
 		return false
 	}
-	members, bonds, bonded := 0, 0, false
-	for _, other := range g.links {
-		if other.member {
-			members++
+	if !l.member {
+		return !l.chosen // many nodes may join at once, and need no bonds with each other
+	}
+	c := g.censusLocked(l)
+	return c.members >= codec.FewMembers && (c.neighbours >= neighbours || c.bonded && g.net.alive.busy())
+}
+
+// census counts the links of a group.
+type census struct {
+	members    int
+	neighbours int  // peers that are not needed, with a bond or an attempt that may succeed
+	bonded     bool // there is a bond
+	attached   bool // there is a bond with a needed peer, and one of both knows the log
+}
+
+// censusLocked counts the links. The link except is no neighbour. g.mu is held.
+func (g *Group) censusLocked(except *link) (c census) {
+	knowsLog := !g.cfg.Log().IsZero()
+	for _, l := range g.links {
+		if l.member {
+			c.members++
 		}
-		bonded = bonded || other.bond != nil
-		if other != l && !other.needed() && (other.bond != nil || other.trying && other.failing.reason == "") {
-			bonds++
+		c.bonded = c.bonded || l.bond != nil
+		if l.needed() {
+			c.attached = c.attached || l.bond != nil && (knowsLog || !l.bond.log.IsZero())
+		} else if l != except && (l.bond != nil || l.member && l.trying && l.failing.reason == "") {
+			c.neighbours++
 		}
 	}
-	if members > 0 && members < codec.FewMembers { // the other links are to nodes that have only been heard of
-		return false
-	}
-	return bonds >= neighbours || bonded && g.net.alive.busy()
+	return c
+}
+
+// attached reports whether this node has found the group.
+func (g *Group) attached() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.censusLocked(nil).attached
 }
 
 // offersLocked reports whether this node answers a peer that asks all members for blocks. A distant node answers by
 // chance, so that a few of all distant nodes do: only these may have the blocks. g.mu is held.
 func (g *Group) offersLocked(l *link) bool {
 	return !g.distantLocked(l) || !g.net.alive.busy() && rand.N(len(g.links)) < farAnswers
+}
+
+// findNeighbour wakes the keeper of a random distant peer if this node has too few bonds. That is a member, or any peer
+// if this node has not found the group yet. It is called each second.
+func (g *Group) findNeighbour() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	c := g.censusLocked(nil)
+	searches := !c.attached && !g.net.alive.busy()
+	for _, l := range g.links { // in random order
+		if l.distant && (l.member && c.neighbours < neighbours || !l.member && searches) {
+			l.chosen = !l.member
+			kick(l.poke)
+			return
+		}
+	}
 }

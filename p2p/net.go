@@ -20,6 +20,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/status"
 )
 
 // The protocols. docs/wire.md lists the messages of each.
@@ -181,7 +182,9 @@ func (n *Net) start(onLAN bool) error {
 	return nil
 }
 
-const tendEvery = time.Second
+// tendEvery is about a second. The periodic work of a node has multiples of one interval, so that it wakes an idle
+// process only once.
+const tendEvery = 3 * checkEvery
 
 // maintain measures the traffic and drops outdated state, each second.
 func (n *Net) maintain() {
@@ -199,6 +202,7 @@ func (n *Net) maintain() {
 				g.forgetRefusals(now)
 				g.guide(now)
 				g.locate(now)
+				g.findNeighbour()
 			}
 		case <-n.ctx.Done():
 			return
@@ -231,10 +235,13 @@ func (n *Net) ID() codec.PeerID { return n.self }
 
 // Addrs returns the multiaddrs of OwnAddrs, each with its /p2p part, as Config.Peers
 // takes them.
-func (n *Net) Addrs() []string {
+func (n *Net) Addrs() []string { return PeerAddrs(n.OwnAddrs(), n.self) }
+
+// PeerAddrs returns the multiaddrs of a node, each with its /p2p part.
+func PeerAddrs(own []status.OwnAddress, id codec.PeerID) []string {
 	var out []string
-	for _, a := range n.OwnAddrs() {
-		out = append(out, a.Addr+"/p2p/"+string(n.self))
+	for _, a := range own {
+		out = append(out, a.Addr+"/p2p/"+string(id))
 	}
 	return out
 }

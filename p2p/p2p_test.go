@@ -17,6 +17,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	longtest.Parallel(8)
 	goleak.VerifyTestMain(m)
 }
 

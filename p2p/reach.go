@@ -66,14 +66,14 @@ func (r *reports) identified(e event.EvtPeerIdentificationCompleted, listening [
 	if r.of == nil {
 		r.of = map[peer.ID]report{}
 	}
-	said := r.of[e.Peer]
+	last := r.of[e.Peer]
 	if e.Conn.Stat().Direction == network.DirOutbound {
-		said.observed = ip
+		last.observed = ip
 	} else if dialledByPeers(addr) {
-		said.reached, said.own = addr, ma.Contains(listening, addr)
+		last.reached, last.own = addr, ma.Contains(listening, addr)
 	}
-	said.at = time.Now()
-	r.of[e.Peer] = said
+	last.at = time.Now()
+	r.of[e.Peer] = last
 }
 
 // hearReports records the reports of libp2p's identify protocol until the node
@@ -130,17 +130,17 @@ func (n *Net) OwnAddrs() []status.OwnAddress {
 	}
 	virtual := n.bridges.of(listening)
 	for _, addr := range listening {
-		if len(addr.String()) <= codec.MaxAddrBytes {
-			all = append(all, status.OwnAddress{Addr: addr.String(), Source: sourceOf(addr, virtual)})
+		if text := addr.String(); len(text) <= codec.MaxAddrBytes {
+			all = append(all, status.OwnAddress{Addr: text, Source: sourceOf(addr, virtual)})
 		}
 	}
-	for p, said := range n.reports.all() {
+	for p, last := range n.reports.all() {
 		switch {
 		case !n.isKnown(p):
-		case !n.connected(p) && time.Since(said.at) > reportTTL:
+		case !n.connected(p) && time.Since(last.at) > reportTTL:
 			n.reports.forget(p)
 		default:
-			all = append(all, said.addrs(listening)...)
+			all = append(all, last.addrs(listening)...)
 		}
 	}
 	return rankAddrs(all)
@@ -231,11 +231,15 @@ const (
 )
 
 func rank(a status.OwnAddress) int {
+	switch a.Source {
+	case AddrAnnounced:
+		return rankAnnounced
+	case AddrLoopback:
+		return rankLoopback
+	}
 	addr, err := ma.NewMultiaddr(a.Addr)
 	switch {
-	case a.Source == AddrAnnounced:
-		return rankAnnounced
-	case a.Source == AddrLoopback, err != nil, manet.IsIPLoopback(addr):
+	case err != nil, manet.IsIPLoopback(addr):
 		return rankLoopback
 	case a.Reached > 0:
 		return rankReached

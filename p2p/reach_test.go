@@ -120,6 +120,7 @@ func TestAnnouncedAddressesComeFirst(t *testing.T) {
 // A peer that connects through a published port tells the node the address of that
 // port, and others hear it from the node.
 func TestPublishedPortIsAnnounced(t *testing.T) {
+	t.Parallel()
 	a := open(t, startNet(t, config(1)), nil) // publish forwards TCP
 	published := publish(t, a.net.Listening()[0])
 	b := open(t, startNet(t, config(2, published+"/p2p/"+string(a.id()))), nil)

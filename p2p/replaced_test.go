@@ -12,8 +12,10 @@ import (
 // A voter notices that another member answers at the address of one that it reached there. An address at which
 // the member never answered proves nothing.
 func TestReplaced(t *testing.T) {
+	t.Parallel()
 	for _, transport := range []string{overTCP, overQUIC} {
 		t.Run(transport, func(t *testing.T) {
+			t.Parallel()
 			boot := func(id byte, listen string, dial ...string) *member {
 				cfg := config(id, dial...)
 				cfg.Listen = []string{listen}

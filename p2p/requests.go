@@ -6,6 +6,7 @@ import (
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/time/rate"
 
 	"github.com/logmesh/logmesh/codec"
 )
@@ -15,10 +16,11 @@ type groupTopic struct {
 	*topic
 	group     *Group
 	sequences *sequences
+	requests  *rate.Limiter // in a crowd
 }
 
 func newGroupTopic(g *Group) (*groupTopic, error) {
-	t := &groupTopic{group: g, sequences: newSequences()}
+	t := &groupTopic{group: g, sequences: newSequences(), requests: newCrowdLimit()}
 	var err error
 	if t.topic, err = g.net.gossip.join(groupTopics+g.id.String(), t.validate); err != nil {
 		return nil, err
@@ -30,8 +32,12 @@ func newGroupTopic(g *Group) (*groupTopic, error) {
 }
 
 // Broadcast asks all members by gossip for their blocks. It sets the group, log
-// id and requester of req. Gossip may lose the message, so repeat it.
+// id and requester of req. Gossip may lose the message, so repeat it. In a crowd, a node that has found the group
+// sends nothing: its bonds are enough.
 func (g *Group) Broadcast(req codec.AvailabilityRequest) error {
+	if g.net.nodes.count() > crowd && g.attached() {
+		return nil
+	}
 	req.Group, req.Log, req.Requester = g.id, g.cfg.Log(), g.net.self
 	plain, err := codec.Encode(&req)
 	if err != nil {
@@ -66,6 +72,9 @@ func (t *groupTopic) validate(_ context.Context, _ peer.ID, msg *pubsub.Message)
 	}
 	if author != t.group.net.id && !t.sequences.grows(author, gossipNumber(msg)) {
 		return pubsub.ValidationIgnore
+	}
+	if author != t.group.net.id && t.group.net.nodes.count() > crowd && (!t.group.net.relaysInCrowd() || !t.requests.Allow()) {
+		return pubsub.ValidationIgnore // the requester also asks its bonded peers
 	}
 	msg.ValidatorData = &m
 	return pubsub.ValidationAccept

@@ -40,8 +40,12 @@ type stream struct {
 }
 
 func newStream(s network.Stream, g *Group, b *bond) *stream {
+	buffer := 64 << 10
+	if proto := s.Protocol(); proto == protoCall || proto == protoReply { // one frame in each direction
+		buffer = 1 << 10
+	}
 	return &stream{
-		Stream: s, r: bufio.NewReaderSize(s, 64<<10), group: g, bond: b,
+		Stream: s, r: bufio.NewReaderSize(s, buffer), group: g, bond: b,
 		unbind: context.AfterFunc(b.ctx, func() { _ = s.ResetWithError(codeNotBonded) }),
 	}
 }

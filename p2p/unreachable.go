@@ -278,8 +278,8 @@ func (g *Group) refuse(p peer.ID, err error) {
 	if reason := err.Error(); (r.reason != reason || passes && duplicate.Proved) && g.reports.Allow() {
 		r.reason = reason
 		g.net.bonds.refused.add(refusedField(err), 1)
-		told := r.Err
-		g.notices.add(func() { g.cfg.Handler.Refused(r.Peer, told) })
+		cause := r.Err
+		g.notices.add(func() { g.cfg.Handler.Refused(r.Peer, cause) })
 	}
 }
 

@@ -1,0 +1,84 @@
+package p2p
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/time/rate"
+
+	"github.com/logmesh/logmesh/codec"
+)
+
+// Each node verifies each message of gossip, so the work of a network grows with the square of the number of its nodes.
+// In a crowd, a node therefore takes only about one availability request a second, and one announcement of a plain node.
+// Members without a vote relay neither. Plain nodes announce themselves rarely, and members ask over their bonds.
+
+const (
+	// crowd is the number of nodes above which a node saves gossip and connections.
+	crowd = 16
+
+	crowdPerSec = 1               // messages of a kind that a node in a crowd takes
+	crowdBurst  = 8               // the same, at once
+	plainEach   = 2 * time.Second // wait between two announcements of a plain node, for each node of the crowd
+	plainMost   = 5 * time.Minute // limit of that wait
+	plainMissed = 3               // waits after which a silent plain node counts as gone
+)
+
+func newCrowdLimit() *rate.Limiter { return rate.NewLimiter(crowdPerSec, crowdBurst) }
+
+// isPlain reports whether nobody looks for the author of an announcement: it has no tag, service or vote.
+func isPlain(m *codec.Announcement) bool {
+	offers := func(g codec.GroupTag) bool { return g.Role == codec.RoleVoter || len(g.Services) > 0 }
+	return len(m.Tags)+len(m.Services) == 0 && !slices.ContainsFunc(m.Groups, offers)
+}
+
+// relaysInCrowd reports whether this node votes, or takes part in no group.
+func (n *Net) relaysInCrowd() bool {
+	groups := n.open()
+	return len(groups) == 0 || slices.ContainsFunc(groups, func(g *Group) bool { return g.cfg.Role() == codec.RoleVoter })
+}
+
+// repeats remembers the last announcement of this node.
+type repeats struct {
+	plain  bool
+	addrs  []string // sorted
+	at     time.Time
+	spread float64 // factor of the next wait, so that nodes which start together do not go on together
+}
+
+// due reports whether an announcement should be sent, and records it if so. A plain one that follows a plain one with
+// the same addresses waits for about plainEvery.
+func (r *repeats) due(m *codec.Announcement, now time.Time, plainEvery time.Duration) bool {
+	next := repeats{isPlain(m), slices.Sorted(slices.Values(m.Addrs)), now, 0.5 + rand.Float64()}
+	if r.plain && next.plain && slices.Equal(r.addrs, next.addrs) && now.Sub(r.at).Seconds() < r.spread*plainEvery.Seconds() {
+		return false
+	}
+	*r = next
+	return true
+}
+
+// plainEvery returns the wait between two announcements of a plain node, or 0 if it is the usual one.
+func (d *directory) plainEvery() time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.plainWait()
+}
+
+// plainWait is plainEvery. An older program would forget the nodes that wait longer. d.mu is held.
+func (d *directory) plainWait() time.Duration {
+	count := d.countLocked()
+	if count <= crowd || d.older {
+		return 0
+	}
+	return min(time.Duration(count)*plainEach, plainMost)
+}
+
+// spares reports whether an announcement may be ignored: it is plain, withdraws nothing, and there is a crowd.
+func (d *directory) spares(p peer.ID, m *codec.Announcement) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	last := d.nodes[p]
+	return d.plainWait() > 0 && isPlain(m) && m.Version >= codec.RestrictedVersion && (last == nil || last.plain)
+}

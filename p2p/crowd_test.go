@@ -1,0 +1,106 @@
+package p2p
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pubsub "github.com/libp2p/go-libp2p-pubsub"
+	pb "github.com/libp2p/go-libp2p-pubsub/pb"
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/stretchr/testify/require"
+
+	"github.com/logmesh/logmesh/codec"
+)
+
+func withRole(role codec.Role) *codec.Announcement {
+	return &codec.Announcement{Version: codec.NewestVersion, Groups: []codec.GroupTag{{Group: codec.GroupID{1}, Role: role}}}
+}
+
+// heardOfMany returns a directory that has heard of plain nodes at now.
+func heardOfMany(count int, now time.Time) *directory {
+	d := newDirectory()
+	for i := range count {
+		d.hear(peer.ID(fmt.Sprint("plain", i)), withRole(codec.RoleObserver), now)
+	}
+	return d
+}
+
+// In a crowd, a node takes few announcements of plain nodes, and all others.
+func TestCrowdLimitsPlainAnnouncements(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &Net{nodes: heardOfMany(crowd, time.Now())}
+		a := &announcer{net: n, sequences: newSequences(), rates: newBuckets(authorRate, authorBurst), plain: newCrowdLimit()}
+		taken := func(m *codec.Announcement, before *codec.Announcement) (count int) {
+			for range 3 * crowdBurst {
+				_, key, err := crypto.GenerateEd25519Key(rand.Reader)
+				require.NoError(t, err)
+				author, err := peer.IDFromPublicKey(key)
+				require.NoError(t, err)
+				if before != nil {
+					n.nodes.hear(author, before, time.Now())
+				}
+				m.Peer, m.Seq = codec.PeerID(author.String()), 1
+				data, err := codec.Encode(m)
+				require.NoError(t, err)
+				msg := &pubsub.Message{Message: &pb.Message{From: []byte(author), Data: data}}
+				if a.validate(context.Background(), author, msg) == pubsub.ValidationAccept {
+					count++
+				}
+			}
+			return count
+		}
+		const all = 3 * crowdBurst
+		plain, tagged, serving, sealed, older := withRole(codec.RoleObserver), withRole(0), withRole(0), withRole(0), withRole(0)
+		tagged.Tags, serving.Services, older.Version = []string{"gpu"}, []string{"function/f"}, codec.OldestVersion
+		sealed.Groups[0].Services = make([]byte, 50)
+		require.Equal(t, all, taken(plain, nil), "there is no crowd")
+
+		n.nodes.know(codec.GroupID{1}, 100)
+		require.Equal(t, crowdBurst, taken(plain, nil))
+		for _, m := range []*codec.Announcement{withRole(codec.RoleVoter), tagged, serving, sealed, older} {
+			require.Equal(t, all, taken(m, nil), "%+v", m)
+		}
+		require.Equal(t, all, taken(plain, serving), "a service ends")
+		require.Equal(t, all, taken(plain, older), "an older program expects them all")
+	})
+}
+
+func TestPlainNodesAreKeptLonger(t *testing.T) {
+	start, absent := time.Unix(1e9, 0), func(peer.ID) bool { return false }
+	d := heardOfMany(100, start)
+	d.hear("voter", withRole(codec.RoleVoter), start)
+	d.forget(start.Add(2*d.plainEvery()), absent)
+	require.Equal(t, 100, d.count())
+	d.forget(start.Add(4*d.plainEvery()), absent)
+	require.Zero(t, d.count())
+
+	d = heardOfMany(crowd, start)
+	require.Zero(t, d.plainEvery())
+	d.forget(start.Add(silence+time.Second), absent)
+	require.Zero(t, d.count())
+}
+
+// A plain node waits long between its announcements, unless they have news or an older program is there.
+func TestPlainAnnouncementsAreRare(t *testing.T) {
+	start := time.Unix(1e9, 0)
+	d, plain, moved := heardOfMany(100, start), withRole(codec.RoleObserver), withRole(codec.RoleObserver)
+	moved.Addrs = []string{"/ip4/127.0.0.1/tcp/1"}
+	var r repeats
+	due := func(m *codec.Announcement, after time.Duration) bool {
+		return r.due(m, start.Add(after), d.plainEvery())
+	}
+	require.True(t, due(withRole(0), 0))
+	require.False(t, due(plain, time.Minute))
+	require.True(t, due(plain, 5*time.Minute))
+	for _, m := range []*codec.Announcement{withRole(codec.RoleVoter), withRole(codec.RoleVoter), plain, moved} {
+		require.True(t, due(m, 5*time.Minute), "%+v", m)
+	}
+	require.False(t, due(moved, 5*time.Minute))
+	d.hear("older", &codec.Announcement{Version: codec.OldestVersion}, start)
+	require.True(t, due(moved, 5*time.Minute))
+}
