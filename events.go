@@ -178,10 +178,14 @@ func endEvent(n actors.SyncEnded) Event {
 	}
 }
 
-// monitorEvery is the interval at which the phase and the alerts are checked when no event asks for it.
 const (
+	// monitorEvery is the interval at which the phase and the alerts are checked when no event asks for it.
 	monitorEvery = 500 * time.Millisecond
+	// idleEvery replaces it for a node without a vote, of which there may be hundreds, if its last check found no change.
+	idleEvery = 2 * time.Second
+	// monitorPause is the shortest time between two checks. It grows by memberPause for each member of a large group.
 	monitorPause = 50 * time.Millisecond
+	memberPause  = 10 * time.Millisecond
 )
 
 // wakeMonitor makes the monitor check the phase and the alerts now.
@@ -197,28 +201,31 @@ func (g *Group) wakeMonitor() {
 // when the group has been closed.
 func (g *Group) monitor() {
 	defer close(g.monitored)
-	tick := time.NewTicker(monitorEvery)
-	defer tick.Stop()
-	phase := g.recordChanges("")
-	for {
-		select {
-		case <-g.wake:
-		case <-tick.C:
-		case <-g.done:
-			g.recordChanges(phase)
-			return
+	last := g.LastEvent()
+	for s := g.recordChanges(""); ; s = g.recordChanges(s.Phase) {
+		checked, every := time.Now(), monitorEvery
+		if g.LastEvent() == last && g.actors.Role() != codec.RoleVoter {
+			every = idleEvery
 		}
-		phase = g.recordChanges(phase)
-		select { // many changes can come together
-		case <-time.After(monitorPause):
+		last = g.LastEvent()
+		select {
+		case <-time.After(every):
 		case <-g.done:
+			g.recordChanges(s.Phase)
+			return
+		case <-g.wake:
+			pause := monitorPause + time.Duration(max(0, len(s.Members)-codec.FewMembers))*memberPause
+			select { // many changes can come together
+			case <-time.After(pause - time.Since(checked)):
+			case <-g.done:
+			}
 		}
 	}
 }
 
 // recordChanges adds events for the alerts that changed, and for the phase if it is not as
-// before. Only monitor calls it.
-func (g *Group) recordChanges(before Phase) Phase {
+// before. It returns the status. Only monitor calls it.
+func (g *Group) recordChanges(before Phase) Status {
 	s, next := g.look()
 	for _, e := range g.alarms.Load().Changes(next) {
 		g.events.add(e)
@@ -236,5 +243,5 @@ func (g *Group) recordChanges(before Phase) Phase {
 		}
 		g.events.add(Event{Type: status.EventPhase, Text: text})
 	}
-	return s.Phase
+	return s
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/ops/alerts"
+	"github.com/logmesh/logmesh/p2p"
 	"github.com/logmesh/logmesh/status"
 )
 
@@ -54,7 +55,8 @@ func (g *Group) Status() Status {
 func (g *Group) look() (Status, alerts.Seen) {
 	s := g.actors.Status()
 	s.Network, s.Group, s.Machine = g.node.cfg.Network, g.cfg.Name, g.machines.String()
-	s.Addrs, s.Reach, s.Unreachable = g.node.Addrs(), g.node.net.OwnAddrs(), g.unreachable()
+	s.Reach, s.Unreachable = g.node.net.OwnAddrs(), g.unreachable()
+	s.Addrs = p2p.PeerAddrs(s.Reach, g.node.id)
 	if err := g.Err(); err != nil {
 		s.Error = err.Error()
 	}
@@ -173,15 +175,16 @@ func voters(s Status) (n int) {
 	return n
 }
 
-// waitEvery is the interval at which a condition is checked.
-const waitEvery = 20 * time.Millisecond
+// A condition is checked after pauses of a sixteenth of the time waited so far, within these limits.
+const (
+	waitEvery = 20 * time.Millisecond
+	waitMost  = time.Second
+)
 
 // Wait returns when until holds, with the status in which it did. It fails when
 // ctx ends, saying where the node stands, and when the group stops.
 func (g *Group) Wait(ctx context.Context, until Condition) (Status, error) {
-	tick := time.NewTicker(waitEvery)
-	defer tick.Stop()
-	for {
+	for began := time.Now(); ; {
 		s := g.Status()
 		if until(s) {
 			return s, nil
@@ -192,7 +195,7 @@ func (g *Group) Wait(ctx context.Context, until Condition) (Status, error) {
 				waitsFor(s), len(s.Members), voters(s), s.Applied, ctx.Err())
 		case <-g.done:
 			return s, cmp.Or(g.Err(), ErrClosed)
-		case <-tick.C:
+		case <-time.After(min(max(time.Since(began)/16, waitEvery), waitMost)):
 		}
 	}
 }

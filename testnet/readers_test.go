@@ -35,15 +35,32 @@ func TestManyReaders(t *testing.T) {
 	}
 	t.Logf("%d observers are online after %v", *readers, time.Since(began).Round(time.Second))
 	written := l.count()
+	logCosts(t, "under writes", voters, observers)
+	t.Logf("%d writes a second", (l.count()-written)/int(costTime.Seconds()))
 	eventually(t, func() bool { return l.count() > written+100 }, "the load goes on")
 	l.stop()
 	agree(t, all)
-	const idle = 10 * time.Second
-	first, ok := observers[0].usage(t)
-	if !ok {
-		return
+	logCosts(t, "idle", voters, observers)
+}
+
+// costTime is how long logCosts measures.
+const costTime = 10 * time.Second
+
+// logCosts logs what a voter and an observer take on average.
+func logCosts(t *testing.T, when string, voters, observers []*node) {
+	sum := func(nodes []*node) (total usage) {
+		for _, n := range nodes {
+			u, _ := n.usage(t) // zero where the system does not show it
+			total.memory, total.processor = total.memory+u.memory, total.processor+u.processor
+		}
+		return total
 	}
-	require.Never(t, func() bool { return false }, idle, idle) // nobody writes
-	last, _ := observers[0].usage(t)
-	t.Logf("an idle observer: %s, %.1f %% of a processor", last, 100*float64(last.processor-first.processor)/float64(idle))
+	kinds := [][]*node{voters, observers}
+	before, began := []usage{sum(voters), sum(observers)}, time.Now()
+	require.Never(t, func() bool { return false }, costTime, costTime)
+	for i, name := range []string{"a voter", "an observer"} {
+		after, count := sum(kinds[i]), len(kinds[i])
+		share := (after.processor - before[i].processor).Seconds() / time.Since(began).Seconds() / float64(count)
+		t.Logf("%s, %s: %d MiB resident, %.2f %% of a processor", name, when, after.memory>>20/int64(count), 100*share)
+	}
 }

@@ -31,7 +31,8 @@ type follower struct {
 
 const (
 	followEvery   = 250 * time.Millisecond
-	followOnline  = time.Second // while the node is online
+	followLater   = time.Second // replaces followEvery when the node is online, or after followStart
+	followStart   = 3 * time.Second
 	steady        = time.Second // a bad state is reported after this time, a good one at once
 	progressEvery = 5 * time.Second
 )
@@ -41,12 +42,12 @@ func (a *app) follow(ctx context.Context, status func() logmesh.Status, log *slo
 	f := follower{app: a, logged: log.With("subsystem", "catchup").Enabled(ctx, slog.LevelInfo)}
 	tick := time.NewTicker(followEvery)
 	defer tick.Stop()
-	for {
+	for began := time.Now(); ; {
 		st, now := status(), time.Now()
 		f.see(st, now)
 		manager.see(st, now)
-		if st.Phase == logmesh.PhaseOnline {
-			tick.Reset(followOnline)
+		if st.Phase == logmesh.PhaseOnline || now.Sub(began) > followStart {
+			tick.Reset(followLater)
 		} else {
 			tick.Reset(followEvery)
 		}
