@@ -395,6 +395,7 @@ var elsewhere = map[string][]string{
 // The requests produce every path, method and status of the document, and no other.
 // Every answer follows its schema.
 func TestDocumentIsTheAPI(t *testing.T) {
+	t.Parallel()
 	doc := readDocument(t)
 	all, seen := visits(), map[int]bool{}
 	for path, methods := range doc["paths"].(map[string]any) {
@@ -435,6 +436,7 @@ func TestDocumentIsTheAPI(t *testing.T) {
 
 // HEAD has the answer of GET, without its body. It does not wait for a stream.
 func TestHead(t *testing.T) {
+	t.Parallel()
 	all := visits()
 	for path, methods := range readDocument(t)["paths"].(map[string]any) {
 		if methods.(map[string]any)["get"] == nil {

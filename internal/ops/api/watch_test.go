@@ -115,6 +115,7 @@ func watchNode(h machine.Host) Node {
 
 // Clients that lose their connections, read slowly and change the node end with the right rows.
 func TestWatchersEndWithTheRows(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(30) {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 5))
