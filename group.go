@@ -250,11 +250,11 @@ func (g *Group) foundGroup(ctx context.Context, founded <-chan codec.LogID) erro
 			}
 		}
 	}
-	return g.found()
+	return g.writeFounding()
 }
 
-// found makes this node the first member of a new group.
-func (g *Group) found() error {
+// writeFounding makes this node the first member of a new group.
+func (g *Group) writeFounding() error {
 	var nonce [codec.FoundingNonce]byte
 	fillRandom(nonce[:])
 	if err := groupdir.Found(g.member.Ledger, g.node.id, g.node.bareAddrs(), g.cfg.Voters, nonce); err != nil {

@@ -258,16 +258,16 @@ func (l *link) acknowledge(conn io.Writer, begin uint64, ended *bool) {
 	var b []byte
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for told := begin; ; {
-		for !*ended && l.taken <= told {
+	for acked := begin; ; {
+		for !*ended && l.taken <= acked {
 			l.changed.Wait()
 		}
 		if *ended {
 			return
 		}
-		told = l.taken
+		acked = l.taken
 		l.mu.Unlock()
-		b = appendFrame(b[:0], frameReceived, told-begin, nil)
+		b = appendFrame(b[:0], frameReceived, acked-begin, nil)
 		_, _ = conn.Write(b) // a failure also ends the reads
 		l.mu.Lock()
 	}

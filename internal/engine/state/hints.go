@@ -7,8 +7,8 @@ type hints map[string]string
 
 const maxHints = 16
 
-// found records the first key of a range.
-func (h hints) found(from, first string) {
+// record records the first key of a range.
+func (h hints) record(from, first string) {
 	if _, known := h[from]; !known && len(h) >= maxHints {
 		clear(h)
 	}

@@ -172,7 +172,7 @@ func (t *Tx) Scan(from, to string, reverse bool, yield func(key string, data []b
 	t.rows.Scan(from, to, reverse, func(key string, value []byte) bool {
 		t.check()
 		if hinted {
-			t.hints.found(read.from, key)
+			t.hints.record(read.from, key)
 			hinted = false
 		}
 		_, data := parseValue(value)
@@ -190,7 +190,7 @@ func (t *Tx) Scan(from, to string, reverse bool, yield func(key string, data []b
 	})
 	t.Done()
 	if hinted { // there was no row
-		t.hints.found(read.from, to)
+		t.hints.record(read.from, to)
 	}
 }
 

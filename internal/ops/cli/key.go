@@ -79,7 +79,7 @@ func (a *app) keysOfMembers(ctx context.Context, c *api.Client, file string) (lo
 			want = append(want, logmesh.KeyName(k))
 		}
 	}
-	for said := ""; ; {
+	for lastList := ""; ; {
 		ask, cancel := a.limit(ctx)
 		s, err := c.KeyStatus(ask)
 		cancel()
@@ -95,9 +95,9 @@ func (a *app) keysOfMembers(ctx context.Context, c *api.Client, file string) (lo
 		if len(others) == 0 {
 			return s, nil
 		}
-		if list := strings.Join(others, ", "); list != said {
+		if list := strings.Join(others, ", "); list != lastList {
 			a.say("waiting for %s", list)
-			said = list
+			lastList = list
 		}
 		select {
 		case <-ctx.Done():

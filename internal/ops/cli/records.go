@@ -144,7 +144,7 @@ func (p *parser) value(begin json.Token) error {
 		}
 		return nil
 	}
-	f, err := r.found()
+	f, err := r.record()
 	if err != nil {
 		return p.wrong(err)
 	}
@@ -206,7 +206,7 @@ func (p *parser) kvs() error {
 		}
 		full = full || r.value != nil
 		r.etcd, r.value = true, cmp.Or(r.value, new(exactText))
-		f, err := r.found()
+		f, err := r.record()
 		if err != nil {
 			return p.wrong(err)
 		}
@@ -269,8 +269,8 @@ func (r *fields) read(name string, from *json.Decoder) (err error) {
 	return fmt.Errorf("the field %q: %w", name, err)
 }
 
-// found returns the key and the value of a record.
-func (r *fields) found() (f found, err error) {
+// record returns the key and the value of a record.
+func (r *fields) record() (f found, err error) {
 	if r.key == nil {
 		return f, errors.New(`the record has no "key"`)
 	}

@@ -195,16 +195,16 @@ func (a *app) takePart(ctx context.Context, p plan, node *logmesh.Node, l net.Li
 		return err
 	}
 	following, stop := context.WithCancel(ctx)
-	var told sync.WaitGroup
-	told.Go(func() { a.follow(following, group.Status, p.node.Logger, p.notify) })
-	told.Go(func() { p.keep(following, group) })
-	told.Go(func() { p.followKeys(following, group) })
-	defer told.Wait()
+	var background sync.WaitGroup
+	background.Go(func() { a.follow(following, group.Status, p.node.Logger, p.notify) })
+	background.Go(func() { p.keep(following, group) })
+	background.Go(func() { p.followKeys(following, group) })
+	defer background.Wait()
 	defer stop()
 	select {
 	case <-ctx.Done():
 		stop()
-		told.Wait()
+		background.Wait()
 		a.say("stopping; once more to stop at once")
 		return nil
 	case err := <-failed:
@@ -212,7 +212,7 @@ func (a *app) takePart(ctx context.Context, p plan, node *logmesh.Node, l net.Li
 	case <-group.Done():
 		if group.Err() == nil {
 			stop()
-			told.Wait()
+			background.Wait()
 			a.say("this node has left the group; to join again, start it with --join")
 			return nil
 		}

@@ -87,7 +87,7 @@ type syncWatch struct {
 	app      *app
 	bars     *painter  // nil: print a line at intervals
 	answered time.Time // time of the node's last answer
-	told     time.Time // time of the last written line
+	wroteAt  time.Time // time of the last written line
 	state    string    // last message about a node that is not catching up
 	began    bool      // a session was running
 }
@@ -175,13 +175,13 @@ func (w *syncWatch) progress(y logmesh.SyncStatus, now time.Time) error {
 		return w.line(y)
 	case w.bars != nil:
 		w.bars.paint(show.Bars(y, maxBars, show.ASCII())...)
-	case now.Sub(w.told) >= progressEvery:
+	case now.Sub(w.wroteAt) >= progressEvery:
 		text := "catch-up  " + syncLine(y)
 		if y.Waiting != "" {
 			text += "  bounded by: " + show.Clean(y.Waiting)
 		}
 		w.app.say("%s", text)
-		w.told = now
+		w.wroteAt = now
 	}
 	return nil
 }
@@ -193,7 +193,7 @@ func (w *syncWatch) say(now time.Time, state string) {
 		w.bars.paint(show.Clean(state))
 	case state != w.state:
 		w.app.say("%s", show.Clean(state))
-		w.told = now
+		w.wroteAt = now
 	}
 	w.state = state
 }
