@@ -183,7 +183,8 @@ const (
 	monitorEvery = 500 * time.Millisecond
 	// idleEvery replaces it for a node without a vote, of which there may be hundreds, if its last check found no change.
 	idleEvery = 2 * time.Second
-	// monitorPause is the shortest time between two checks. It grows by memberPause for each member of a large group.
+	// monitorPause is the shortest time between two checks. It grows by memberPause for each member of a large group,
+	// whose status takes longer, up to idleEvery.
 	monitorPause = 50 * time.Millisecond
 	memberPause  = 10 * time.Millisecond
 )
@@ -216,7 +217,7 @@ func (g *Group) monitor() {
 		case <-g.wake:
 			pause := monitorPause + time.Duration(max(0, len(s.Members)-codec.FewMembers))*memberPause
 			select { // many changes can come together
-			case <-time.After(pause - time.Since(checked)):
+			case <-time.After(min(pause, idleEvery) - time.Since(checked)):
 			case <-g.done:
 			}
 		}

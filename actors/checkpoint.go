@@ -37,7 +37,7 @@ type checkpoints struct {
 
 	mark        codec.Index // a checkpoint is wanted there; 0: none is
 	markedAt    time.Time
-	prepared    bool                              // no member has asked for the mark
+	prepared    bool                              // no member has asked for the mark or the last checkpoint, so a request need not wait
 	least       int64                             // see Config.Prepare; 0: none is prepared
 	last        codec.Index                       // of the last call of prepare
 	making      codec.Index                       // index of the checkpoint that is being cut; 0: none is
@@ -82,7 +82,7 @@ type (
 // want asks for a checkpoint at an index. Replay works on one at a time.
 func (c *checkpoints) want(at codec.Index) {
 	now := c.env.sched.Now()
-	if c.making != 0 || now.Before(c.rest) || c.mark != 0 && !c.prepared && at >= c.mark && now.Sub(c.markedAt) < markPatience {
+	if c.making != 0 || now.Before(c.rest) && !c.prepared || c.mark != 0 && !c.prepared && at >= c.mark && now.Sub(c.markedAt) < markPatience {
 		return
 	}
 	if !c.triedResume {
@@ -120,7 +120,7 @@ func (c *checkpoints) prepare() {
 	if next := commonIndex(at, growth, max(prepareWithin, prepareShare*c.took.Seconds())); next != c.mark {
 		c.mark = 0
 		c.want(next)
-		c.prepared = c.mark != 0
+		c.prepared = c.next() != 0
 	}
 }
 

@@ -58,3 +58,18 @@ func TestCommonIndex(t *testing.T) {
 	}
 	require.Greater(t, same, rounds*7/10)
 }
+
+// After a checkpoint that a member asked for, the next request has to wait. After a prepared one it does not.
+func TestOnlyRequestsRest(t *testing.T) {
+	for _, prepared := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			x := newHanding(t, 3, 4<<10)
+			synctest.Wait()
+			c := &x.replay.checkpoints
+			c.prepared, c.rest = prepared, time.Now().Add(time.Minute)
+			x.replay.send(markWanted{1000})
+			synctest.Wait()
+			require.Equal(t, prepared, c.mark == 1000)
+		})
+	}
+}

@@ -11,12 +11,13 @@ import (
 )
 
 const (
-	pageWindow = 24 << 20               // window of a session that fetches pages
-	markEvery  = 100 * time.Millisecond // interval of the questions until there is a checkpoint
-	markAhead  = 500 * time.Millisecond // how far a mark is ahead of a group that writes
-	markRetry  = 5 * time.Second        // after this time another mark is tried
-	leastLog   = 32 << 20               // bytes of log that are never replaced by the state
-	pageWait   = 5 * time.Second        // after this time without a holder of a page, another checkpoint is chosen
+	pageWindow = 24 << 20                // window of a session that fetches pages
+	markEvery  = 100 * time.Millisecond  // interval of the questions until there is a checkpoint
+	markAhead  = 200 * time.Millisecond  // how far the first mark is ahead of a group that writes
+	markMost   = 1600 * time.Millisecond // limit of that time, which doubles after each mark that came too late
+	markRetry  = 5 * time.Second         // after this time another mark is tried
+	leastLog   = 32 << 20                // bytes of log that are never replaced by the state
+	pageWait   = 5 * time.Second         // after this time without a holder of a page, another checkpoint is chosen
 )
 
 // stateFetch is the part of a session that fetches the group's state, instead of its history: the pages
@@ -28,7 +29,8 @@ type stateFetch struct {
 	incoming state.Incoming
 	mark     codec.Index
 	markedAt time.Time
-	first    codec.Index // the newest index that a voter had applied at firstAt
+	ahead    time.Duration // of mark
+	first    codec.Index   // the newest index that a voter had applied at firstAt
 	firstAt  time.Time
 }
 
@@ -130,9 +132,10 @@ func (c *coordinator) chooseMark() {
 	if !ok || now.Sub(f.firstAt) < markEvery/2 || f.mark != 0 && now.Sub(f.markedAt) < markRetry && f.choice.Possible(f.mark) {
 		return
 	}
+	f.ahead = min(max(2*f.ahead, markAhead), markMost)
 	ahead := codec.Index(0)
 	if passed := now.Sub(f.firstAt); f.first != 0 && passed > 0 {
-		ahead = growth(f.first, newest, passed, markAhead)
+		ahead = growth(f.first, newest, passed, f.ahead)
 	}
 	f.mark, f.markedAt = newest+ahead, now
 	f.first, f.firstAt = newest, now

@@ -30,11 +30,12 @@ type announcer struct {
 	again chan struct{} // something changed
 	came  chan struct{} // a peer joined the topic
 
-	sequences *sequences    // of recent authors
-	rates     *buckets      // of announcements, by author
-	relays    *buckets      // of new authors, by the member or bootstrap peer that relays them
-	strangers *rate.Limiter // of new authors that other peers relay
-	plain     *rate.Limiter // of the announcements of plain nodes in a crowd
+	sequences      *sequences    // of recent authors
+	rates          *buckets      // of announcements, by author
+	relays         *buckets      // of new authors, by the member or bootstrap peer that relays them
+	strangers      *rate.Limiter // of new authors that other peers relay
+	plain          *rate.Limiter // of the announcements of known plain nodes in a crowd
+	plainStrangers *rate.Limiter // the same of other nodes
 
 	// owned by announceLoop
 	last    uint64 // our sequence number
@@ -45,7 +46,8 @@ func newAnnouncer(n *Net) (*announcer, error) {
 	a := &announcer{
 		net: n, again: make(chan struct{}, 1), came: make(chan struct{}, 1),
 		sequences: newSequences(), rates: newBuckets(authorRate, authorBurst),
-		relays: newBuckets(relayPerSec, relayAtOnce), strangers: rate.NewLimiter(authorsPerSec, authorsAtOnce), plain: newCrowdLimit(),
+		relays: newBuckets(relayPerSec, relayAtOnce), strangers: rate.NewLimiter(authorsPerSec, authorsAtOnce),
+		plain: newCrowdLimit(), plainStrangers: newCrowdLimit(),
 	}
 	var err error
 	if a.topic, err = n.gossip.join(networkTopics+n.network.String(), a.validate); err != nil {
@@ -139,7 +141,7 @@ func (a *announcer) announce(tags []codec.GroupTag, addrs []string) {
 	// The number grows, also over restarts, unless the clock was set back.
 	a.last = max(a.last+1, uint64(now.UnixMicro()))
 	m := a.announcement(tags, addrs, a.last)
-	if !a.repeats.due(m, now, a.net.nodes.plainEvery()) {
+	if !a.repeats.due(newEntry(a.net.id, m, now), a.net.nodes.plainEvery()) {
 		return
 	}
 	data, err := codec.Encode(m)
@@ -175,8 +177,12 @@ func (a *announcer) validate(_ context.Context, relay peer.ID, msg *pubsub.Messa
 	if author != a.net.id && (!a.introduced(author, relay) || !a.sequences.grows(author, m.Seq) || !a.rates.take(author)) {
 		return pubsub.ValidationIgnore
 	}
-	if author != a.net.id && a.net.nodes.spares(author, &m) {
-		if !a.plain.Allow() {
+	if author != a.net.id && a.net.nodes.spares(author, newEntry(author, &m, time.Now())) {
+		limit := a.plainStrangers
+		if a.net.isKnown(author) {
+			limit = a.plain
+		}
+		if !limit.Allow() {
 			return pubsub.ValidationIgnore
 		}
 		if !a.net.relaysInCrowd() {
@@ -224,6 +230,7 @@ func (a *announcer) heard(p peer.ID, m *codec.Announcement) {
 			}
 		}
 		g.heardOf(p, addrs)
+		g.heardRole(p, tag.Role)
 	}
 }
 

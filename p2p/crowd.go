@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
 	"golang.org/x/time/rate"
 
 	"github.com/logmesh/logmesh/codec"
@@ -23,6 +24,7 @@ const (
 	crowdBurst  = 8               // the same, at once
 	plainEach   = 2 * time.Second // wait between two announcements of a plain node, for each node of the crowd
 	plainMost   = 5 * time.Minute // limit of that wait
+	plainCopies = 3               // announcements after a change before the waits begin: the first may find no peer
 	plainMissed = 3               // waits after which a silent plain node counts as gone
 )
 
@@ -42,21 +44,29 @@ func (n *Net) relaysInCrowd() bool {
 
 // repeats remembers the last announcement of this node.
 type repeats struct {
-	plain  bool
-	addrs  []string // sorted
-	at     time.Time
+	last   *entry
+	copies int     // of last, that were sent
 	spread float64 // factor of the next wait, so that nodes which start together do not go on together
 }
 
-// due reports whether an announcement should be sent, and records it if so. A plain one that follows a plain one with
-// the same addresses waits for about plainEvery.
-func (r *repeats) due(m *codec.Announcement, now time.Time, plainEvery time.Duration) bool {
-	next := repeats{isPlain(m), slices.Sorted(slices.Values(m.Addrs)), now, 0.5 + rand.Float64()}
-	if r.plain && next.plain && slices.Equal(r.addrs, next.addrs) && now.Sub(r.at).Seconds() < r.spread*plainEvery.Seconds() {
+// due reports whether an announcement should be sent, and records it if so. A plain one without news waits for about
+// plainEvery, once it was sent plainCopies times.
+func (r *repeats) due(e *entry, plainEvery time.Duration) bool {
+	if r.last == nil || !e.repeats(r.last) {
+		r.copies = 0
+	}
+	if r.copies >= plainCopies && e.heard.Sub(r.last.heard).Seconds() < r.spread*plainEvery.Seconds() {
 		return false
 	}
-	*r = next
+	*r = repeats{e, r.copies + 1, 0.5 + rand.Float64()}
 	return true
+}
+
+// repeats reports whether two announcements of a node are plain, and have the same addresses and groups.
+func (e *entry) repeats(last *entry) bool {
+	return e.plain && last.plain && len(e.addrs) == len(last.addrs) &&
+		!slices.ContainsFunc(e.addrs, func(a ma.Multiaddr) bool { return !ma.Contains(last.addrs, a) }) &&
+		slices.EqualFunc(e.groups, last.groups, func(a, b codec.GroupTag) bool { return a.Group == b.Group })
 }
 
 // plainEvery returns the wait between two announcements of a plain node, or 0 if it is the usual one.
@@ -75,10 +85,10 @@ func (d *directory) plainWait() time.Duration {
 	return min(time.Duration(count)*plainEach, plainMost)
 }
 
-// spares reports whether an announcement may be ignored: it is plain, withdraws nothing, and there is a crowd.
-func (d *directory) spares(p peer.ID, m *codec.Announcement) bool {
+// spares reports whether an announcement may be ignored: there is a crowd, and it is plain and corrects nothing.
+func (d *directory) spares(p peer.ID, e *entry) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	last := d.nodes[p]
-	return d.plainWait() > 0 && isPlain(m) && m.Version >= codec.RestrictedVersion && (last == nil || last.plain)
+	return d.plainWait() > 0 && e.plain && !e.older && (last == nil || e.repeats(last))
 }

@@ -33,8 +33,8 @@ func heardOfMany(count int, now time.Time) *directory {
 // In a crowd, a node takes few announcements of plain nodes, and all others.
 func TestCrowdLimitsPlainAnnouncements(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &Net{nodes: heardOfMany(crowd, time.Now())}
-		a := &announcer{net: n, sequences: newSequences(), rates: newBuckets(authorRate, authorBurst), plain: newCrowdLimit()}
+		n := &Net{nodes: heardOfMany(crowd, time.Now()), bootstrap: &bootstrap{}}
+		a := &announcer{net: n, sequences: newSequences(), rates: newBuckets(authorRate, authorBurst), plain: newCrowdLimit(), plainStrangers: newCrowdLimit()}
 		taken := func(m *codec.Announcement, before *codec.Announcement) (count int) {
 			for range 3 * crowdBurst {
 				_, key, err := crypto.GenerateEd25519Key(rand.Reader)
@@ -65,6 +65,8 @@ func TestCrowdLimitsPlainAnnouncements(t *testing.T) {
 		for _, m := range []*codec.Announcement{withRole(codec.RoleVoter), tagged, serving, sealed, older} {
 			require.Equal(t, all, taken(m, nil), "%+v", m)
 		}
+		require.InDelta(t, crowdBurst, a.plain.Tokens(), 0, "strangers take nothing from members")
+		require.Equal(t, all, taken(plain, &codec.Announcement{Version: codec.NewestVersion}), "it has opened a group")
 		require.Equal(t, all, taken(plain, serving), "a service ends")
 		require.Equal(t, all, taken(plain, older), "an older program expects them all")
 	})
@@ -91,16 +93,21 @@ func TestPlainAnnouncementsAreRare(t *testing.T) {
 	d, plain, moved := heardOfMany(100, start), withRole(codec.RoleObserver), withRole(codec.RoleObserver)
 	moved.Addrs = []string{"/ip4/127.0.0.1/tcp/1"}
 	var r repeats
-	due := func(m *codec.Announcement, after time.Duration) bool {
-		return r.due(m, start.Add(after), d.plainEvery())
+	sent := func(m *codec.Announcement, after time.Duration) (copies int) {
+		for range 10 {
+			if r.due(newEntry("self", m, start.Add(after)), d.plainEvery()) {
+				copies++
+			}
+		}
+		return copies
 	}
-	require.True(t, due(withRole(0), 0))
-	require.False(t, due(plain, time.Minute))
-	require.True(t, due(plain, 5*time.Minute))
-	for _, m := range []*codec.Announcement{withRole(codec.RoleVoter), withRole(codec.RoleVoter), plain, moved} {
-		require.True(t, due(m, 5*time.Minute), "%+v", m)
+	require.Equal(t, plainCopies, sent(withRole(0), 0))
+	require.Zero(t, sent(plain, time.Minute))
+	require.Equal(t, 1, sent(plain, 5*time.Minute))
+	require.Equal(t, 10, sent(withRole(codec.RoleVoter), 5*time.Minute))
+	for _, news := range []*codec.Announcement{plain, moved, plain, {Version: codec.NewestVersion}} {
+		require.Equal(t, plainCopies, sent(news, 5*time.Minute), "%+v", news)
 	}
-	require.False(t, due(moved, 5*time.Minute))
 	d.hear("older", &codec.Announcement{Version: codec.OldestVersion}, start)
-	require.True(t, due(moved, 5*time.Minute))
+	require.Equal(t, 10, sent(plain, 5*time.Minute))
 }

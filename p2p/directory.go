@@ -21,7 +21,7 @@ const (
 	silence = 35 * time.Second
 	// acquaintances is the number of connections below which a node connects to others that
 	// announce themselves. So the network holds together when some nodes fail, and the nodes
-	// of a small network know all round trips.
+	// of a small network soon know all round trips.
 	acquaintances      = 16
 	crowdAcquaintances = 6 // replaces it in a crowd
 	// joinTime is how long a node waits for its admission to a group before it connects to acquaintances. It may be
@@ -55,11 +55,18 @@ func newDirectory() *directory {
 	return &directory{nodes: map[peer.ID]*entry{}, met: map[peer.ID]bool{}, lost: map[peer.ID]bool{}, members: map[codec.GroupID]int{}}
 }
 
+// newEntry returns the entry for an announcement that arrives now.
+func newEntry(p peer.ID, m *codec.Announcement, now time.Time) *entry {
+	return &entry{
+		name: m.Peer, addrs: dialable(p, m.Addrs), tags: m.Tags, services: m.Services, groups: m.Groups, heard: now,
+		plain: isPlain(m), older: m.Version < codec.RestrictedVersion,
+	}
+}
+
 // hear records an announcement. It reports whether the node offers or calls itself something
 // else than before.
 func (d *directory) hear(p peer.ID, m *codec.Announcement, now time.Time) (changed bool) {
-	e := &entry{name: m.Peer, addrs: dialable(p, m.Addrs), tags: m.Tags, services: m.Services, groups: m.Groups, heard: now}
-	e.plain, e.older = isPlain(m), m.Version < codec.RestrictedVersion
+	e := newEntry(p, m, now)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	last := d.nodes[p]

@@ -48,7 +48,8 @@
 //
 // A connection can outlive the process at its other end. So a node pings the peers from which
 // nothing arrives, and those that do not answer within 1.4 to 1.8 s are silent. Bonds omits them, Call stops waiting
-// for them, and Mesh.Lookup lists them last. liveness.go explains this.
+// for them, and Mesh.Lookup lists them last. In a crowd, and while it waits for its admission, a node gives
+// most peers up to 3 s more. liveness.go explains this.
 //
 // # Replaced members
 //

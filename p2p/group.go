@@ -192,7 +192,7 @@ func (g *Group) Know(members []codec.Member) {
 		known[p] = true
 		voter := m.Role == codec.RoleVoter
 		if g.linked(p, func(l *link) bool {
-			return l.member && l.voter == voter && slices.Equal(l.listed, m.Addrs) && (l.bond != nil || !needsAll)
+			return l.member && l.voter == voter && slices.Equal(l.listed, m.Addrs)
 		}) {
 			continue // a large group changes often, and one member at a time
 		}
@@ -206,12 +206,13 @@ func (g *Group) Know(members []codec.Member) {
 	g.net.nodes.know(g.id, len(known))
 	g.mu.Lock()
 	for p, l := range g.links {
-		if l.member && !known[p] {
+		left := l.member && !known[p]
+		if left {
 			l.member, l.voter, l.heard = false, false, time.Now()
-			if l.distant {
-				kick(l.poke) // its keeper waits without a limit
-			}
 			g.net.host.ConnManager().Unprotect(p, g.tag())
+		}
+		if l.bond == nil && (needsAll && known[p] || left && l.distant) {
+			kick(l.poke) // the keeper of a distant member waits without a limit
 		}
 		right, _ := g.rightOf(l.name)
 		if l.bond != nil && right < l.right {

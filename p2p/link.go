@@ -38,7 +38,7 @@ type link struct {
 	keeping   bool           // a keeper runs
 	trying    bool           // it tries to make a bond
 	distant   bool           // it waits because this node needs no bond with the peer
-	chosen    bool           // this node looks for the group there: see findNeighbour
+	chosen    bool           // it is not distant: it says that it votes, or this node looks for the group there
 	poke      chan struct{}  // makes the keeper try now
 	changed   chan struct{}  // closed, and replaced, when bond changes
 

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"math/rand/v2"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/logmesh/logmesh/codec"
 )
 
@@ -23,14 +25,26 @@ func (l *link) needed() bool { return l.bootstrap || l.guide || l.voter }
 
 // distantLocked reports whether this node needs no bond with a peer. g.mu is held.
 func (g *Group) distantLocked(l *link) bool {
-	if len(g.links) <= neighbours || l.bond != nil || l.needed() || g.cfg.Role() == codec.RoleVoter {
+	if len(g.links) <= neighbours || l.bond != nil || l.needed() || l.chosen || g.cfg.Role() == codec.RoleVoter {
 		return false
 	}
 	if !l.member {
-		return !l.chosen // many nodes may join at once, and need no bonds with each other
+		return true // many nodes may join at once, and need no bonds with each other
 	}
 	c := g.censusLocked(l)
 	return c.members >= codec.FewMembers && (c.neighbours >= neighbours || c.bonded && g.net.alive.busy())
+}
+
+// heardRole handles the role that a peer announces. This node may have been away, and its configuration may not have
+// the present voters.
+func (g *Group) heardRole(p peer.ID, role codec.Role) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if l := g.links[p]; l != nil {
+		if l.chosen = role == codec.RoleVoter || l.chosen && !l.member; l.chosen && l.distant {
+			kick(l.poke)
+		}
+	}
 }
 
 // census counts the links of a group.

@@ -92,3 +92,20 @@ func TestStrangersAreTriedInTurn(t *testing.T) {
 	voter.bond.log = codec.LogID{1}
 	require.Equal(t, 3, tried())
 }
+
+// A node that was away makes a bond with a voter that its configuration lacks, or has without a vote.
+func TestAnnouncedVoterIsNotDistant(t *testing.T) {
+	g, member := crowded(codec.RoleObserver, 3, 100)
+	for _, l := range g.links {
+		l.trying = true
+	}
+	stranger := g.link("stranger")
+	for _, l := range []*link{member, stranger} {
+		g.heardRole(l.peer, codec.RoleStandby)
+		require.True(t, g.distantLocked(l))
+		g.heardRole(l.peer, codec.RoleVoter)
+		require.False(t, g.distantLocked(l))
+	}
+	g.heardRole(member.peer, codec.RoleStandby)
+	require.True(t, g.distantLocked(member))
+}

@@ -256,7 +256,6 @@ func TestStrangerIsRefused(t *testing.T) {
 
 // Fault H2: half a frame, and then silence; and a frame that lies about its length.
 func TestSlowAndLyingStreamsAreReset(t *testing.T) {
-	t.Parallel()
 	a := start(t, 1, nil)
 	a.net.wait.open, a.net.wait.frame = 300*time.Millisecond, 300*time.Millisecond
 	b := start(t, 2, nil, a)

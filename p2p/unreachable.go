@@ -56,8 +56,12 @@ func (g *Group) Unreachable() []status.UnreachablePeer {
 	return out
 }
 
-// Undecided reports whether one of Config.Peers has neither made a bond yet, nor proved unreachable.
+// Undecided reports whether one of Config.Peers has neither made a bond yet, nor proved unreachable. In a crowd
+// it also reports true until each voter has announced itself, because the voters may not hear of this node.
 func (g *Group) Undecided() bool {
+	if g.net.nodes.count() > crowd && time.Since(g.since) < announceWaits[len(announceWaits)-1]*3/2 {
+		return true
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, l := range g.links {

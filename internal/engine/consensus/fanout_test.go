@@ -96,3 +96,15 @@ func TestDelayedAppendsAreLost(t *testing.T) {
 	n.propose(10, 8)
 	n.until("all follow", func() bool { return n.behind() == 0 })
 }
+
+func TestRemovedObserverGetsItsRemoval(t *testing.T) {
+	n := observed(t, 20)
+	n.propose(100, 8)
+	l := n.leader()
+	l.core.Leave(firstObserver)
+	n.pump(l)
+	n.settle()
+	require.Zero(t, n.role(firstObserver))
+	_, removed := n.nodes[firstObserver].core.Configuration().RemovedAt(firstObserver)
+	require.True(t, removed)
+}

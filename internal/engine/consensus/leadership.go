@@ -91,8 +91,9 @@ func (c *Core) heard(from codec.RaftID) {
 
 // forget drops the state of removed members.
 func (c *Core) forget() {
-	for id := range c.peers {
+	for _, id := range slices.Sorted(maps.Keys(c.peers)) {
 		if _, ok := c.members.Member(id); !ok {
+			c.release(c.peers[id]) // it may have the entry that removes the member
 			delete(c.peers, id)
 			delete(c.joining, id)
 		}

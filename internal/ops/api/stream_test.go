@@ -166,7 +166,6 @@ func TestWatchersAreBounded(t *testing.T) {
 
 // A stream can last longer than the limit for reading a request.
 func TestStreamOutlivesTheRequest(t *testing.T) {
-	t.Parallel()
 	w := newWatched(t, func(s *Server) { s.http.ReadTimeout = 300 * time.Millisecond })
 	began := time.Now()
 	for _, err := range w.client.Live(t.Context(), 32, minEvery) {

@@ -146,9 +146,21 @@ func (c *catchup) prepare() error {
 		}
 	}
 	addrs, err := stage.All[[]string](c.Stage, c.members, "start", stage.Same(c.written.Head.Last))
-	c.addrs = slices.Concat(addrs...)
-	return err
+	if c.addrs = slices.Concat(addrs...); err != nil || c.written.Bytes < bulkLog {
+		return err
+	}
+	if err := quiet(c.Stage, c.members); err != nil {
+		return err
+	}
+	return c.Wait(afterReplay)
 }
+
+// Members that have replayed a log of bulkLog bytes begin to compact their rows and to hash them within afterReplay.
+// Before that they only seem idle.
+const (
+	bulkLog     = 32 << 20
+	afterReplay = 2 * time.Second
+)
 
 // catchupRun has the measurements of one run.
 type catchupRun struct {

@@ -7,6 +7,8 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/cockroachdb/pebble/v2/objstorage"
+	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -132,7 +134,13 @@ func (d *Store) newTable(name string, level int) (*sstable.Writer, error) {
 	}
 	opts := d.options()
 	opts.EnsureDefaults()
-	return sstable.NewWriter(database.NewTableFile(file), opts.MakeWriterOptions(level, d.db.FormatMajorVersion().MaxTableFormat())), nil
+	var to objstorage.Writable
+	if level == lastLevel {
+		to = database.NewTableFile(file)
+	} else { // through the page cache, because a compaction soon reads it
+		to = objstorageprovider.NewFileWritable(vfs.NewSyncingFile(file, vfs.SyncingFileOptions{BytesPerSync: opts.BytesPerSync}))
+	}
+	return sstable.NewWriter(to, opts.MakeWriterOptions(level, d.db.FormatMajorVersion().MaxTableFormat())), nil
 }
 
 // place refers to a write by its index in a list.

@@ -136,14 +136,19 @@ func (d *Store) fail(err error) {
 
 // Commit applies writes. It sorts them, because Pebble adds neighbouring rows faster. It fails
 // once stored rows are damaged.
-func (d *Store) Commit(writes []state.Write) error {
+func (d *Store) Commit(writes []state.Write) (err error) {
 	d.mu.Lock()
 	failed := d.failed
 	d.mu.Unlock()
 	if failed != nil {
 		return failed
 	}
-	defer d.cache.committed()
+	defer func() {
+		if err != nil {
+			d.cache.forgetAll() // it has values that the database lacks
+		}
+		d.cache.committed()
+	}()
 	if isBulk(writes) {
 		d.cache.forgetAll()
 		return d.ingest(writes)
@@ -159,7 +164,7 @@ func (d *Store) Commit(writes []state.Write) error {
 		if p.replaced {
 			continue
 		}
-		w, err := &writes[p.at], error(nil)
+		w := &writes[p.at]
 		switch w.Op {
 		case state.OpSet:
 			err = b.Set(w.Key, w.Value, nil)
