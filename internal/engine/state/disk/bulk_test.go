@@ -95,6 +95,8 @@ func TestCrashOfIngest(t *testing.T) {
 			{Op: state.OpSet, Key: []byte("a"), Value: []byte{byte(i)}},
 			{Op: state.OpSet, Key: fmt.Append(nil, "new", i), Value: []byte{1}},
 			{Op: state.OpDelete, Key: fmt.Append(nil, "new", i-1)},
+			{Op: state.OpClear, Key: []byte("old"), Value: []byte("p")},
+			{Op: state.OpSet, Key: fmt.Append(nil, "old", i), Value: []byte{1}},
 		}))
 		after = append(after, content(t, s))
 	}

@@ -3,10 +3,12 @@ package disk_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh/codec"
@@ -119,4 +121,56 @@ func TestCheckpoint(t *testing.T) {
 	require.Contains(t, names, "2")
 	require.NotContains(t, fmt.Sprint(names), "from", "no leftovers")
 	require.NotContains(t, names, "1")
+}
+
+// The node crashes at each step while it makes checkpoints and discards the older ones. It then has the rows of some
+// index. A copy that it finds has the root from before the crash, or is refused. It can make the next checkpoint.
+func TestCrashOfCheckpoint(t *testing.T) {
+	mem, rng := vfs.NewCrashableMem(), rand.New(rand.NewPCG(3, 0))
+	var mu sync.Mutex
+	var clones []*vfs.MemFS
+	watched := errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+			clones = append(clones, mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: rng.IntN(3) * 50, RNG: rng}))
+		}
+		return nil
+	}))
+	const step = 20
+	log, roots := entries(3*step, 4), map[codec.Index]codec.Checkpoint{}
+	s, err := disk.Open(watched, "state", 100, quiet, has)
+	require.NoError(t, err)
+	var last *state.Checkpoint
+	for at := 0; at < len(log); at += step {
+		require.NoError(t, s.Apply(time.Now(), log[at:at+step], nil))
+		next := kept(t, s)
+		roots[next.Index] = next.Checkpoint
+		if last != nil {
+			require.NoError(t, last.Discard())
+		}
+		last = next
+	}
+	require.NoError(t, last.Close())
+	require.NoError(t, s.Close())
+
+	resumed := map[codec.Index]bool{}
+	for _, fs := range clones {
+		s, err := disk.Open(fs, "state", 100, quiet, has)
+		require.NoError(t, err)
+		if rows, at, err := s.Kept(); err == nil && rows != nil {
+			require.LessOrEqual(t, at.Index, s.At().Index)
+			c, err := state.NewCheckpoint(rows, &state.Origin{At: at, Entries: make([]codec.Entry, at.Index)}, nil)
+			require.NoError(t, err)
+			require.Equal(t, roots[at.Index], c.Checkpoint)
+			require.NoError(t, c.Close())
+			resumed[at.Index] = true
+		}
+		require.NoError(t, s.Apply(time.Now(), log[s.At().Index:], nil))
+		c := kept(t, s)
+		require.Equal(t, last.Checkpoint, c.Checkpoint)
+		require.NoError(t, c.Close())
+		require.NoError(t, s.Close())
+	}
+	require.Len(t, resumed, len(roots))
 }
