@@ -32,6 +32,7 @@ const (
 type client struct {
 	// set once
 	propose  func(m *codec.Propose, done func(codec.Answer, error))
+	led      func() bool // reports whether a leader is known
 	sched    Scheduler
 	random   func() [codec.OpenNonce]byte
 	log      *slog.Logger
@@ -82,7 +83,7 @@ func (call *Call) due(now time.Time) bool {
 
 func newClient(propose func(*codec.Propose, func(codec.Answer, error)), sched Scheduler, random func() [codec.OpenNonce]byte, log *slog.Logger) *client {
 	return &client{
-		propose: propose, sched: sched, random: random, log: log,
+		propose: propose, led: func() bool { return true }, sched: sched, random: random, log: log,
 		window: memory.Fit(sessionBytes), next: 1, low: 1, pending: map[uint64]*Call{}, counters: &counters{},
 	}
 }
@@ -206,6 +207,9 @@ func (c *client) batch() *proposal {
 	p, now := &proposal{epoch: c.epoch}, c.sched.Now()
 	switch {
 	case c.closed:
+		return p
+	case !c.led(): // the outcome of a command in a proposal would be unknown until the answer
+		c.full = nil
 		return p
 	case c.session.Load() == 0:
 		if len(c.queue) > 0 && now.Sub(c.openAt) >= repeatAfter {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -391,6 +392,24 @@ func TestClientAbandon(t *testing.T) {
 			time.Sleep(noLeaderPause + noLeaderPause/2)
 			require.True(t, l.client.abandon(call), name)
 		}
+	})
+}
+
+// Without a leader the client proposes nothing. So it is certain at each moment that a command was not applied.
+func TestClientWaitsForALeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLeader(t)
+		requireDone(t, l.begin(t, "first"), "first")
+		synctest.Wait()
+		var led atomic.Bool
+		l.client.led = led.Load
+		calls := l.begin(t, "abandoned", "later")
+		time.Sleep(time.Second)
+		require.False(t, l.client.abandon(calls[0]))
+		led.Store(true)
+		l.client.repropose()
+		requireDone(t, calls[1:], "later")
+		l.with(func(l *fakeLeader) { require.Zero(t, l.copies("abandoned")) })
 	})
 }
 

@@ -145,6 +145,7 @@ func (g *Group) StartOn(n Port) {
 		g.cfg.Random(random[:])
 		return state.Nonce(g.cfg.Self, random)
 	}, g.logOf("consensus"))
+	g.client.led = func() bool { v := g.view(); return v != nil && v.Leader != "" }
 	g.client.counters, g.client.took = &g.counters, g.cfg.CommitTook
 	g.spawn()
 	g.started.Store(true)
