@@ -244,6 +244,30 @@ func TestReturnOnce(t *testing.T) {
 	})
 }
 
+// A former member that comes by an invitation loses its permission to return. So the end of the invitation keeps it out.
+func TestInvitationReplacesReturn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, _, _ := restricted(t)
+		leader := x.leader()
+		public, private, err := ed25519.GenerateKey(strings.NewReader(strings.Repeat("seed", 8)))
+		require.NoError(t, err)
+		const gone = codec.PeerID("gone")
+		log := leader.cfg.Ledger.LogID()
+		commit(t, leader, func(tx *state.Tx) {
+			access.LetReturn(tx, log, codec.Member{RaftID: 76, Peer: gone, Role: codec.RoleStandby})
+			access.Invite(tx, access.Invitation{Name: "web", Key: public, Right: codec.RightRead, Nodes: access.Any, Log: log})
+		})
+		present := &codec.Present{Invitation: "web", Signature: ed25519.Sign(private, codec.InvitationText(leader.cfg.Group, "web", gone))}
+		require.Equal(t, codec.CallOK, leader.Called(t.Context(), gone, present).Status)
+		join := &codec.Join{RaftID: 77, Role: codec.RoleObserver}
+		x.until("it joins", func() bool { return leader.Called(t.Context(), gone, join).Status == codec.CallOK })
+
+		commit(t, leader, func(tx *state.Tx) { access.Close(tx, "web") })
+		leader.change(t, &codec.Revoke{Invitation: "web"})
+		require.Equal(t, codec.CallRefused, leader.Called(t.Context(), gone, present).Status)
+	})
+}
+
 // What an open group knows about guests does not count when it is restricted.
 func TestOpenGroupAdmitsNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

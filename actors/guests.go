@@ -88,6 +88,7 @@ func (g *guests) enter(tx *state.Tx, peer codec.PeerID) (e entry) {
 	case invited && !i.Full(tx):
 		e.admit = func(tx *state.Tx) {
 			i.Admit(tx, peer, m.Ephemeral)
+			access.KeepOut(tx, peer) // the right of an earlier membership must not outlast this one
 			access.Record(tx, peer, "", fmt.Sprintf("joins by the invitation %s, with the right to %v", i.Name, i.Right))
 		}
 	case returns:
