@@ -92,7 +92,10 @@ func (m *mesh) minorityNeverCommits(way string) {
 	t := m.t
 	m.lead()
 	few, many := m.nodes[:2], m.nodes[2:]
-	require.NoError(t, (<-putLater(few[0], patience, "k", "before")).err)
+	// Both open their client sessions now. Otherwise a put would wait for its session, and never reach the leader.
+	for _, n := range few {
+		require.NoError(t, (<-putLater(n, patience, "k", "before")).err)
+	}
 	before := few[0].until("leads", online)
 
 	m.part(way, few, many)
