@@ -198,6 +198,10 @@ func TestPlantedFaults(t *testing.T) {
 			n.status.Members[2].Connected, n.peers = false, n.peers[:1]
 			n.status.Unreachable = []logmesh.UnreachablePeer{{Peer: "peer-bbbbbb", Reason: "no answer from /ip4/192.0.2.3/tcp/4001"}}
 		}, "members", Fault, "peer-bbbbbb is not connected: no answer from /ip4/192.0.2.3/tcp/4001", "members remove"},
+		"member killed, its connection still open": {func(_ *Subject, n *fakeNode) {
+			n.status.Members[2].Connected = false
+			n.status.Unreachable = []logmesh.UnreachablePeer{{Peer: "peer-bbbbbb", Reason: "it no longer answers"}}
+		}, "members", Fault, "peer-bbbbbb is not connected: it no longer answers", "start it"},
 		"another key or machine": {
 			func(_ *Subject, n *fakeNode) { n.status.Members[2].Connected, n.peers[1].Bonded = false, false },
 			"members", Fault, "peer-bbbbbb is connected, but does not take part", "another group key, machine, or version",

@@ -74,7 +74,7 @@ func members(f *findings, st logmesh.Status, peers []logmesh.PeerStatus) {
 			continue
 		}
 		missing++
-		if slices.ContainsFunc(peers, func(p logmesh.PeerStatus) bool { return p.Peer == m.Peer }) {
+		if slices.ContainsFunc(peers, func(p logmesh.PeerStatus) bool { return p.Peer == m.Peer && !p.Bonded }) { // a silent peer keeps its bond
 			f.fault(check, "its log says why: another group key, machine, or version", "%s is connected, but does not take part in the group with this node", m.Peer)
 			continue
 		}
