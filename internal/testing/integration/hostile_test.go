@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -38,13 +39,18 @@ func TestHostileKeyedPeer(t *testing.T) {
 		require.Eventually(t, func() bool { return h.group.SendRaft(to.Peer, h.id, to.RaftID, lies, false) }, longtest.Patience, time.Millisecond)
 		h.group.SendRaft(to.Peer, h.id, to.RaftID, &codec.Progress{PendingSnapshot: 1 << 40, RaftApplied: 1 << 40, MachineApplied: 1 << 40}, false)
 	}
+	ctx := testContext(t)
 	for _, m := range []codec.Message{
 		&codec.Remove{RaftID: config.Members[0].RaftID}, &codec.Retarget{Voters: 1}, &codec.Leave{RaftID: config.Members[1].RaftID},
 		&codec.Transfer{RaftID: config.Members[2].RaftID},
 	} {
 		for _, to := range config.Members {
-			a, err := h.group.Call(testContext(t), to.Peer, m)
-			require.NoError(t, err)
+			var a codec.Answer
+			require.EventuallyWithT(t, func(t *assert.CollectT) { // a busy member counts as silent for a while
+				var err error
+				a, err = h.group.Call(ctx, to.Peer, m)
+				assert.NoError(t, err)
+			}, longtest.Patience, 10*time.Millisecond)
 			require.NotEqual(t, codec.CallOK, a.Status, "%T", m)
 		}
 	}
@@ -61,6 +67,15 @@ func TestHostileKeyedPeer(t *testing.T) {
 		}
 	}
 	c.agree(c.put(0, "still", "here").Index)
+	var voters []codec.RaftID
+	for _, m := range c.group[0].Members().Members {
+		if m.Role == codec.RoleVoter {
+			voters = append(voters, m.RaftID)
+		}
+	}
+	for _, m := range config.Members {
+		require.Contains(t, voters, m.RaftID, "a call without an answer took effect")
+	}
 }
 
 // hostile is a peer with the group key, and what it answers to the members.
