@@ -74,20 +74,24 @@ func content(t require.TestingT, s state.Store) (rows []string) {
 	return rows
 }
 
-// After a crash at any moment, the rows are those after one of the commits.
-func TestCrashOfIngest(t *testing.T) {
-	mem := vfs.NewCrashableMem()
+// CrashAtEachWrite returns a file system in memory, and a list of what a crash before each of its writes would leave.
+// The list may be read when the writes have ended.
+func CrashAtEachWrite(rng *rand.Rand) (watched vfs.FS, clones *[]*vfs.MemFS) {
+	mem, clones := vfs.NewCrashableMem(), new([]*vfs.MemFS)
 	var mu sync.Mutex
-	var clones []*vfs.MemFS
-	rng := rand.New(rand.NewPCG(1, 1))
-	watched := errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+	return errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
-			clones = append(clones, mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: rng.IntN(3) * 50, RNG: rng}))
+			*clones = append(*clones, mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: rng.IntN(3) * 50, RNG: rng}))
 		}
 		return nil
-	}))
+	})), clones
+}
+
+// After a crash at any moment, the rows are those after one of the commits.
+func TestCrashOfIngest(t *testing.T) {
+	watched, clones := CrashAtEachWrite(rand.New(rand.NewPCG(1, 1)))
 	s := openRows(t, watched)
 	after := [][]string{content(t, s)}
 	for i, commit := range []func([]state.Write) error{s.Commit, s.ingest, s.ingest, s.Commit, s.ingest} {
@@ -101,9 +105,9 @@ func TestCrashOfIngest(t *testing.T) {
 		after = append(after, content(t, s))
 	}
 	require.NoError(t, s.Close())
-	require.Greater(t, len(clones), 20)
+	require.Greater(t, len(*clones), 20)
 	reached := map[int]bool{}
-	for _, fs := range clones {
+	for _, fs := range *clones {
 		s := openRows(t, fs)
 		at := slices.IndexFunc(after, func(rows []string) bool { return slices.Equal(rows, content(t, s)) })
 		require.GreaterOrEqual(t, at, 0, "rows of several commits: %v", content(t, s))

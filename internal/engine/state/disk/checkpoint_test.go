@@ -3,12 +3,10 @@ package disk_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh/codec"
@@ -126,17 +124,7 @@ func TestCheckpoint(t *testing.T) {
 // The node crashes at each step while it makes checkpoints and discards the older ones. It then has the rows of some
 // index. A copy that it finds has the root from before the crash, or is refused. It can make the next checkpoint.
 func TestCrashOfCheckpoint(t *testing.T) {
-	mem, rng := vfs.NewCrashableMem(), rand.New(rand.NewPCG(3, 0))
-	var mu sync.Mutex
-	var clones []*vfs.MemFS
-	watched := errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
-		mu.Lock()
-		defer mu.Unlock()
-		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
-			clones = append(clones, mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: rng.IntN(3) * 50, RNG: rng}))
-		}
-		return nil
-	}))
+	watched, clones := disk.CrashAtEachWrite(rand.New(rand.NewPCG(3, 0)))
 	const step = 20
 	log, roots := entries(3*step, 4), map[codec.Index]codec.Checkpoint{}
 	s, err := disk.Open(watched, "state", 100, quiet, has)
@@ -155,7 +143,7 @@ func TestCrashOfCheckpoint(t *testing.T) {
 	require.NoError(t, s.Close())
 
 	resumed := map[codec.Index]bool{}
-	for _, fs := range clones {
+	for _, fs := range *clones {
 		s, err := disk.Open(fs, "state", 100, quiet, has)
 		require.NoError(t, err)
 		if rows, at, err := s.Kept(); err == nil && rows != nil {
