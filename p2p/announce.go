@@ -30,12 +30,12 @@ type announcer struct {
 	again chan struct{} // something changed
 	came  chan struct{} // a peer joined the topic
 
-	sequences      *sequences    // of recent authors
-	rates          *buckets      // of announcements, by author
-	relays         *buckets      // of new authors, by the member or bootstrap peer that relays them
-	strangers      *rate.Limiter // of new authors that other peers relay
-	plain          *rate.Limiter // of the announcements of known plain nodes in a crowd
-	plainStrangers *rate.Limiter // the same of other nodes
+	sequences      *sequences    // has the sequence numbers of recent authors
+	rates          *buckets      // limits the announcements of each author
+	relays         *buckets      // limits the new authors that each member or bootstrap peer relays
+	strangers      *rate.Limiter // limits the new authors that all other peers relay
+	plain          *rate.Limiter // limits the announcements of known plain nodes in a crowd
+	plainStrangers *rate.Limiter // limits the announcements of unknown plain nodes in a crowd
 
 	// owned by announceLoop
 	last    uint64 // our sequence number
