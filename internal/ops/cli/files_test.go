@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -32,7 +33,7 @@ func TestKeyFileForms(t *testing.T) {
 		require.Equal(t, [][]byte{key}, got)
 	}
 	second := bytes.Repeat([]byte{7}, 32)
-	require.NoError(t, os.WriteFile(path, keyLines(key, second), 0o600))
+	require.NoError(t, os.WriteFile(path, slices.Concat(keyLines(key), []byte(" \r\n"), keyLines(second)), 0o600))
 	both, err := readKeyFile(path)
 	require.NoError(t, err)
 	require.Equal(t, [][]byte{key, second}, both)

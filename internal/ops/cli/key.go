@@ -137,7 +137,10 @@ func readKeyFile(path string) (keys [][]byte, err error) {
 		return nil, notKey(path, "the file is empty")
 	}
 	for line := range strings.Lines(lines) {
-		key, why := parseKey(strings.TrimSpace(line))
+		if line = strings.TrimSpace(line); line == "" {
+			continue
+		}
+		key, why := parseKey(line)
 		if why != "" {
 			return nil, notKey(path, why)
 		}
