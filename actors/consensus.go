@@ -18,11 +18,12 @@ const (
 	progressEvery    = time.Second // interval of a member's Progress to the others
 	joinTimeout      = 10 * time.Second
 	joinRetry        = 500 * time.Millisecond
-	maxJoinRetry     = 4 * time.Second // while other changes are under way
-	syncRetry        = time.Second     // after a sync session failed without which Raft cannot be opened
-	noLeaderTicks    = 50              // ticks without a leader after which peers are asked; the time doubles
-	maxNoLeaderTicks = 400             // its limit
-	slowDisk         = time.Second     // a leader whose sync takes longer hands over
+	maxJoinRetry     = 4 * time.Second      // while other changes are under way
+	syncRetry        = time.Second          // after a sync session failed without which Raft cannot be opened
+	noLeaderTicks    = 50                   // ticks without a leader after which peers are asked; the time doubles
+	maxNoLeaderTicks = 400                  // its limit
+	slowDisk         = time.Second          // a leader whose sync takes longer hands over
+	noticeDelay      = 2 * time.Millisecond // see consensus.Driver.Notify
 	stateRetry       = 5 * time.Second
 	fewBlocks        = 64 // a member that lacks at most this many blocks leaves them to Raft
 )
@@ -87,6 +88,7 @@ type raftActor struct {
 	settled        bool              // see unsettled
 	driver         *consensus.Driver // of core
 	working        bool              // a work is in the mailbox
+	notifying      bool              // the timer of notifySoon runs
 	saveBegan      time.Time
 	joining        bool // a Join is under way
 	joinAfter      time.Time
@@ -161,10 +163,12 @@ func (r *raftActor) Receive(m any) {
 		}
 	case work:
 		r.working = false
-		if again, err := r.driver.Work(); err != nil {
+		again, err := r.driver.Work()
+		if err != nil {
 			r.fail(err)
 			return
-		} else if !again {
+		}
+		if r.notifySoon(); !again {
 			return
 		}
 	case stopping:
@@ -179,6 +183,19 @@ func (r *raftActor) Receive(m any) {
 		r.working = true
 		r.address.send(work{})
 	}
+}
+
+// notifySoon lets the driver send its notices after noticeDelay at the latest.
+func (r *raftActor) notifySoon() {
+	if r.notifying || !r.driver.HasNotices() {
+		return
+	}
+	r.notifying = true
+	r.after(noticeDelay, func() {
+		if r.notifying = false; r.driver != nil {
+			r.driver.Notify()
+		}
+	})
 }
 
 // open opens Raft. A synced view that is ahead of what Raft had is adopted first.

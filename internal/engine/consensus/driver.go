@@ -47,6 +47,7 @@ type Driver struct {
 	readable codec.Index                   // last argument of Port.Readable
 	commands [][]byte                      // wait for the next Work
 	refused  []func()                      // see Propose
+	notices  []Message                     // at most one for each member; see Notify
 	reads    map[uint64]func(codec.Answer) // by token
 	token    uint64                        // of the last read
 }
@@ -162,11 +163,37 @@ func (d *Driver) give(r *Ready) {
 func (d *Driver) send(messages []Message) {
 	for i := range messages {
 		m := &messages[i]
-		peer, known := d.core.Peer(m.To)
-		if sent := known && d.port.Send(peer, m); !sent && !m.Heartbeat {
-			d.core.SendFailed(m.To, m.Snapshot)
+		if !m.Heartbeat {
+			d.notices = slices.DeleteFunc(d.notices, func(old Message) bool { return old.To == m.To })
+		}
+		if m.Notice {
+			d.notices = append(d.notices, *m)
+		} else {
+			d.sendNow(m)
 		}
 	}
+}
+
+func (d *Driver) sendNow(m *Message) {
+	peer, known := d.core.Peer(m.To)
+	if sent := known && d.port.Send(peer, m); !sent && !m.Heartbeat {
+		d.core.SendFailed(m.To, m.Snapshot)
+	}
+}
+
+// HasNotices reports whether Notify would send a message.
+func (d *Driver) HasNotices() bool { return len(d.notices) > 0 }
+
+// Notify sends the notices that wait. Call it soon after HasNotices has become true, and Work afterwards.
+//
+// The library tells each member of each commit by an append without entries, and the member answers. These are half of
+// all messages. So such a notice waits, and is dropped if an append with entries follows, which has the commit index too.
+// To Raft this is a delay or a loss in the network.
+func (d *Driver) Notify() {
+	for i := range d.notices {
+		d.sendNow(&d.notices[i])
+	}
+	d.notices = d.notices[:0]
 }
 
 // advance completes a Ready in the Core and the ledger, and lets the machine read up

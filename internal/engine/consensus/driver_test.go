@@ -2,6 +2,8 @@ package consensus
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -108,14 +110,9 @@ func TestDriverOrder(t *testing.T) {
 	require.Equal(t, []string{"send MsgApp, 6 entries", "send MsgApp, 6 entries", "publish", "hand to the saver"}, x.take())
 
 	require.True(t, d.Saving())
-	last := x.ready.Save.Entries[5].Index
 	for _, id := range n.ids() { // the others acknowledge while our disk works
 		if id != nd.id {
-			ack, err := proto.Marshal(&raftpb.Message{
-				Type: raftpb.MsgAppResp.Enum(), From: new(uint64(id)), To: new(uint64(nd.id)), Term: new(uint64(nd.core.term)), Index: new(uint64(last)),
-			})
-			require.NoError(t, err)
-			require.NoError(t, nd.core.Step(id, ack))
+			x.acknowledge(nd.core, id)
 		}
 	}
 	_, err = d.Work()
@@ -131,6 +128,57 @@ func TestDriverOrder(t *testing.T) {
 	require.Equal(t, []string{"apply 6", "publish", "save 0, synced false", "readable", "seal 0", "publish"}, x.take())
 }
 
+// work does all work of a Driver, with its saves.
+func (x *driven) work(d *Driver) {
+	for again, err := d.Work(); again || d.Saving(); again, err = d.Work() {
+		require.NoError(x.t, err)
+		if d.Saving() {
+			require.NoError(x.t, x.ready.Write(ledgerOf{x}))
+			require.NoError(x.t, d.Saved())
+		}
+	}
+}
+
+// commit lets a driven leader commit a command, and returns the messages that it has sent meanwhile.
+func (x *driven) commit(d *Driver, followers ...codec.RaftID) []string {
+	d.Propose([][]byte{codec.AppendCommand(nil, codec.Command{Payload: make([]byte, codec.OpenNonce)})}, func() { x.t.Error("refused") })
+	x.work(d)
+	for _, id := range followers {
+		x.acknowledge(d.core, id)
+	}
+	x.work(d)
+	return slices.DeleteFunc(x.take(), func(step string) bool { return !strings.HasPrefix(step, "send") })
+}
+
+// acknowledge lets a follower acknowledge the leader's whole log.
+func (x *driven) acknowledge(leader *Core, id codec.RaftID) {
+	ack, err := proto.Marshal(&raftpb.Message{
+		Type: raftpb.MsgAppResp.Enum(), From: new(uint64(id)), To: new(uint64(leader.cfg.ID)), Term: new(uint64(leader.term)), Index: new(uint64(leader.last())),
+	})
+	require.NoError(x.t, err)
+	require.NoError(x.t, leader.Step(id, ack))
+}
+
+// Followers learn of a commit with the next entries, or by Notify. Only one that has asked for something learns it at once.
+func TestNoticesWait(t *testing.T) {
+	const entry, notice = "send MsgApp, 1 entries", "send MsgApp, 0 entries"
+	nd := trio(t).elect()
+	d, x := drive(t, nd)
+	one, other := nd.id%3+1, (nd.id+1)%3+1
+	for range 3 {
+		require.Equal(t, []string{entry, entry}, x.commit(d, one, other))
+		require.True(t, d.HasNotices())
+	}
+	d.Notify()
+	require.Equal(t, []string{notice, notice}, x.take())
+	require.False(t, d.HasNotices())
+
+	nd.core.Awaits(peerName(one))
+	require.Equal(t, []string{entry, entry, notice}, x.commit(d, one, other))
+	d.Notify()
+	require.Equal(t, []string{notice}, x.take())
+}
+
 // Raft-applied is stored after the block that it belongs to was sealed.
 func TestDriverSealsBeforeApplied(t *testing.T) {
 	n := newNetwork(t)
@@ -141,13 +189,7 @@ func TestDriverSealsBeforeApplied(t *testing.T) {
 	for range codec.BlockEntries {
 		require.NoError(t, n.nodes[1].core.Propose([][]byte{command}))
 	}
-	for again, err := d.Work(); again || d.Saving(); again, err = d.Work() {
-		require.NoError(t, err)
-		if d.Saving() {
-			require.NoError(t, x.ready.Write(ledgerOf{x}))
-			require.NoError(t, d.Saved())
-		}
-	}
+	x.work(d)
 	steps := x.take()
 	require.Equal(t, []string{"seal 1", "store applied", "move the horizon", "publish"}, steps[len(steps)-4:])
 }

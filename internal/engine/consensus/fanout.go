@@ -16,7 +16,7 @@ import (
 const (
 	// appendsPerTick is the number of appends to observers that a leader of a large group sends without a delay.
 	appendsPerTick = 20
-	// awaitTime is how long an observer gets its entries without a delay after it has asked for a write or strong read.
+	// awaitTime is how long a member gets its appends without a delay after it has asked for a write or strong read.
 	awaitTime = 10 * time.Second
 	// entryOverhead bounds the encoding of an entry without its data, in bytes.
 	entryOverhead = 32
@@ -74,7 +74,7 @@ func (c *Core) sendAppend(b *batch, m *raftpb.Message) {
 		c.replicate(b, p.delayed.Message)
 		p.delayed = delay(m) // it has the same place in the line
 		return
-	case p.match == 0 || !c.crowds(to) || p.askedAt != 0 && c.now-p.askedAt < c.cfg.ticks(awaitTime):
+	case p.match == 0 || !c.crowds(to) || c.awaits(to):
 	case c.fanout.sent < appendsPerTick:
 		c.fanout.sent++
 	default:
@@ -109,7 +109,7 @@ func (c *Core) release(p *peer) {
 
 // Awaits tells a leader that a peer waits for entries, because it has asked for a write or a strong read.
 func (c *Core) Awaits(peer codec.PeerID) {
-	if !c.leading() || !c.members.Large() {
+	if !c.leading() {
 		return
 	}
 	if m, ok := c.members.ByPeer(peer); ok {
@@ -117,6 +117,12 @@ func (c *Core) Awaits(peer codec.PeerID) {
 		p.askedAt = c.now
 		c.release(p)
 	}
+}
+
+// awaits reports whether a member has lately asked for a write or a strong read.
+func (c *Core) awaits(id codec.RaftID) bool {
+	p := c.peers[id]
+	return p != nil && p.askedAt != 0 && c.now-p.askedAt < c.cfg.ticks(awaitTime)
 }
 
 // beats reports whether a heartbeat to a member is due.

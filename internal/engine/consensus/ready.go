@@ -34,6 +34,7 @@ type (
 		Data      []byte
 		Heartbeat bool // may be dropped, oldest first
 		Snapshot  bool // the argument for SendFailed
+		Notice    bool // an append without entries, for which the member does not wait; see Driver.Notify
 	}
 
 	// Read answers a ReadIndex: a read at Index, or later, is linearizable.
@@ -184,11 +185,13 @@ func (c *Core) gatherMessages(b *batch, messages []*raftpb.Message) {
 
 // replicate adds an append or heartbeat of a leader to b.
 func (c *Core) replicate(b *batch, m *raftpb.Message) {
+	out := newMessage(m)
 	if b.decides || c.out != nil && c.out.decides {
-		b.After = append(b.After, newMessage(m))
-	} else {
-		b.Now = append(b.Now, newMessage(m))
+		b.After = append(b.After, out)
+		return
 	}
+	out.Notice = m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0 && c.applied >= c.pendingConfig && !c.awaits(out.To)
+	b.Now = append(b.Now, out)
 }
 
 func newMessage(m *raftpb.Message) Message {
