@@ -34,6 +34,7 @@ func TestRequestAndReply(t *testing.T) {
 	reply := codec.AvailabilityReply{
 		Nonce: 7, Held: []codec.BlockRange{{From: 0, To: 3}}, Head: codec.Head{Blocks: 3, Last: 300},
 	}
+	bonded(t, a, b, c) // gossip may bring the request before the requester's addresses
 	for _, m := range []*member{a, b} {
 		require.NoError(t, m.group.Reply(t.Context(), c.id(), reply))
 		c.until(t, "a reply", func() bool { return len(c.replies[m.id()]) == 1 })
