@@ -3,7 +3,9 @@ package cli
 import (
 	"log/slog"
 	"os"
+	"runtime"
 	"runtime/debug"
+	"runtime/metrics"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
@@ -11,9 +13,12 @@ import (
 const (
 	// goShare is the part of a container's memory that GOMEMLIMIT gets. The databases have their own memory beside it.
 	goShare = 0.6
-	// gcPercent is the value of GOGC. A leader with many writers is an eighth faster than with Go's 100, and needs
-	// 100 MB more.
-	gcPercent = 300
+	// gcHeadroom is the amount of garbage after which the collector runs, in bytes, within these values of GOGC. A leader
+	// with many writers is an eighth faster than with Go's 100. A catch-up has a larger heap, and is slower if that grows
+	// further: the first use of a page costs more than a collection.
+	gcHeadroom   = 48 << 20
+	minGCPercent = 50
+	maxGCPercent = 300
 )
 
 // tuneMemory sets GOMEMLIMIT and GOGC, unless the environment has them. Near the limit, the garbage collector runs
@@ -23,6 +28,19 @@ func tuneMemory() {
 		slog.Warn("cannot read the container's memory limit; set GOMEMLIMIT", "err", err)
 	}
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(gcPercent)
+		paceGC(struct{}{})
 	}
+}
+
+// paceGC sets GOGC for the present heap, and again after each collection.
+func paceGC(struct{}) {
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(live)
+	debug.SetGCPercent(gcPercent(live[0].Value.Uint64()))
+	runtime.AddCleanup(new(*byte), paceGC, struct{}{})
+}
+
+// gcPercent returns the value of GOGC for a live heap of a size in bytes.
+func gcPercent(live uint64) int {
+	return int(min(max(100*gcHeadroom/max(live, 1), minGCPercent), maxGCPercent))
 }
