@@ -35,6 +35,7 @@ type leadership struct {
 	pendingConfig codec.Index  // no configuration is proposed before this is applied
 	wantSealed    codec.Index  // must be sealed before a snapshot can be sent; 0: none
 	outgoing      codec.RaftID // the voter to demote when there is one too many; 0: any
+	resigns       bool         // this member has asked to become an observer
 	joining       map[codec.RaftID]lease
 	expelled      map[codec.PeerID]uint64 // the tick until which a peer is removed under all its ids
 	waiting       []waiting

@@ -444,7 +444,15 @@ func TestJoinChangesTheRole(t *testing.T) {
 	n.join(2, codec.RoleStandby)
 	require.Equal(t, codec.RoleStandby, n.role(2))
 	n.join(1, codec.RoleObserver)
-	require.Equal(t, codec.RoleVoter, n.role(1), "the leader stays")
+	require.Equal(t, codec.RoleVoter, n.role(1), "the only voter stays")
+}
+
+// A voter that was started again as an observer may win an election before it has asked.
+func TestLeaderBecomesObserver(t *testing.T) {
+	n := trio(t)
+	old := n.elect().id
+	n.join(old, codec.RoleObserver)
+	require.Equal(t, codec.RoleObserver, n.role(old))
 }
 
 // A standby notices the loss of its leader, although it never stands for

@@ -245,10 +245,10 @@ func (c *Core) replaying() bool {
 	return c.behind > 0 && !c.caughtUp(c.commit-min(c.commit, c.behind))
 }
 
-// handOver tries to transfer leadership from a leader that replays or leaves. The
+// handOver tries to transfer leadership from a leader that replays, leaves or resigns. The
 // library ends an attempt after an election timeout.
 func (c *Core) handOver() {
-	leaves := c.isLeaving(c.cfg.ID) && c.now-c.since >= c.cfg.ticks(tenure)
+	leaves := (c.isLeaving(c.cfg.ID) || c.resigns) && c.now-c.since >= c.cfg.ticks(tenure)
 	if !c.replaying() && !leaves || c.transferring() {
 		return
 	}
