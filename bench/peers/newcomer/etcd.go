@@ -76,18 +76,8 @@ func (n *node) start(_ context.Context, s spec) (stage.None, error) {
 
 // fill writes all entries, deletes the old versions of rows, and returns the revision.
 func (n *node) fill(ctx context.Context, w work) (int64, error) {
-	puts := make(chan *pb.TxnRequest, writers)
-	var all errgroup.Group
-	for range writers {
-		all.Go(func() error {
-			for t := range puts {
-				if _, err := n.Server.Txn(ctx, t); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	}
+	all, filling := errgroup.WithContext(ctx)
+	all.SetLimit(writers)
 	t := &pb.TxnRequest{}
 	random := rand.NewChaCha8([32]byte{})
 	for i := range w.Writes {
@@ -97,11 +87,14 @@ func (n *node) fill(ctx context.Context, w work) (int64, error) {
 			RequestPut: &pb.PutRequest{Key: fmt.Appendf(nil, "key/%08d", i%w.Keys), Value: value},
 		}})
 		if len(t.Success) == putsOfOne || i == w.Writes-1 {
-			puts <- t
+			full := t
+			all.Go(func() error {
+				_, err := n.Server.Txn(filling, full)
+				return err
+			})
 			t = &pb.TxnRequest{}
 		}
 	}
-	close(puts)
 	if err := all.Wait(); err != nil {
 		return 0, err
 	}
