@@ -57,7 +57,7 @@ func (r *raftActor) Publish() {
 		r.leave(at)
 	}
 	if v.Leader != r.leader {
-		r.leader = v.Leader
+		r.leader, r.joinAfter, r.joinPause = v.Leader, time.Time{}, 0
 		r.onLeader(v)
 	}
 	if v.Config.Index > r.known.Index {

@@ -51,6 +51,21 @@ func TestCutOffLeaderAnswersNoRead(t *testing.T) {
 	})
 }
 
+// Followers that ask for nothing have a write long before the next heartbeat.
+func TestFollowersLearnOfCommits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newMesh(t, 1)
+		l := x.leader()
+		for range 3 {
+			last := l.execute(t, "write").Index
+			time.Sleep(2 * noticeDelay) // of the bubble's clock
+			for _, m := range x.members {
+				require.Equal(t, last, m.replay.appliedNow())
+			}
+		}
+	})
+}
+
 // Strong reads through followers and observers succeed. Simultaneous reads share one
 // request to the leader.
 func TestReadsThroughAnyMember(t *testing.T) {

@@ -111,8 +111,9 @@ func (d *Driver) answerRead(token uint64, a codec.Answer) {
 	}
 }
 
-// Close answers all open calls with a, and refuses the commands that wait.
+// Close answers all open calls with a, refuses the commands that wait, and sends the notices.
 func (d *Driver) Close(a codec.Answer) {
+	d.Notify()
 	d.refuse()
 	for token := range d.reads {
 		d.answerRead(token, a)

@@ -187,8 +187,8 @@ func (d *Driver) HasNotices() bool { return len(d.notices) > 0 }
 // Notify sends the notices that wait. Call it soon after HasNotices has become true, and Work afterwards.
 //
 // The library tells each member of each commit by an append without entries, and the member answers. These are half of
-// all messages. So such a notice waits, and is dropped if an append with entries follows, which has the commit index too.
-// To Raft this is a delay or a loss in the network.
+// all messages. So such a notice waits. The next message to the member replaces it, unless that is a heartbeat. Usually
+// it is an append with entries, which has the commit index too. To Raft this is a delay or a loss in the network.
 func (d *Driver) Notify() {
 	for i := range d.notices {
 		d.sendNow(&d.notices[i])

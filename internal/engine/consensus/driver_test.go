@@ -159,7 +159,7 @@ func (x *driven) acknowledge(leader *Core, id codec.RaftID) {
 	require.NoError(x.t, leader.Step(id, ack))
 }
 
-// Followers learn of a commit with the next entries, or by Notify. Only one that has asked for something learns it at once.
+// Followers learn of a commit with the next entries, or by Notify or Close. Only one that has asked for something learns it at once.
 func TestNoticesWait(t *testing.T) {
 	const entry, notice = "send MsgApp, 1 entries", "send MsgApp, 0 entries"
 	nd := trio(t).elect()
@@ -175,7 +175,7 @@ func TestNoticesWait(t *testing.T) {
 
 	nd.core.Awaits(peerName(one))
 	require.Equal(t, []string{entry, entry, notice}, x.commit(d, one, other))
-	d.Notify()
+	d.Close(codec.Answer{})
 	require.Equal(t, []string{notice}, x.take())
 }
 

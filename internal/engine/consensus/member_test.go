@@ -450,7 +450,14 @@ func TestJoinChangesTheRole(t *testing.T) {
 // A voter that was started again as an observer may win an election before it has asked.
 func TestLeaderBecomesObserver(t *testing.T) {
 	n := trio(t)
-	old := n.elect().id
+	l := n.elect()
+	old, away := l.id, l.id%3+1
+	n.sever(away, true)
+	n.ticks(3 * electionTicks)
+	l.core.Join(l.peer, codec.Join{RaftID: old, Role: codec.RoleObserver})
+	n.ticks(3 * electionTicks)
+	require.Equal(t, old, n.leader().id, "the group needs its vote")
+	n.sever(away, false)
 	n.join(old, codec.RoleObserver)
 	require.Equal(t, codec.RoleObserver, n.role(old))
 }

@@ -248,7 +248,8 @@ func (c *Core) replaying() bool {
 // handOver tries to transfer leadership from a leader that replays, leaves or resigns. The
 // library ends an attempt after an election timeout.
 func (c *Core) handOver() {
-	leaves := (c.isLeaving(c.cfg.ID) || c.resigns) && c.now-c.since >= c.cfg.ticks(tenure)
+	resigns := c.resigns && c.safe(c.members.Without(c.cfg.ID)) // otherwise the successor could not take its vote
+	leaves := (c.isLeaving(c.cfg.ID) || resigns) && c.now-c.since >= c.cfg.ticks(tenure)
 	if !c.replaying() && !leaves || c.transferring() {
 		return
 	}

@@ -34,7 +34,7 @@ type (
 		Data      []byte
 		Heartbeat bool // may be dropped, oldest first
 		Snapshot  bool // the argument for SendFailed
-		Notice    bool // an append without entries, for which the member does not wait; see Driver.Notify
+		Notice    bool // an append without entries that may wait; see Driver.Notify
 	}
 
 	// Read answers a ReadIndex: a read at Index, or later, is linearizable.
@@ -190,6 +190,7 @@ func (c *Core) replicate(b *batch, m *raftpb.Message) {
 		b.After = append(b.After, out)
 		return
 	}
+	// A member that is being removed must learn of the commit while the leader still knows its peer.
 	out.Notice = m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0 && c.applied >= c.pendingConfig && !c.awaits(out.To)
 	b.Now = append(b.Now, out)
 }

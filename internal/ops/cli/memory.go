@@ -13,9 +13,9 @@ import (
 const (
 	// goShare is the part of a container's memory that GOMEMLIMIT gets. The databases have their own memory beside it.
 	goShare = 0.6
-	// gcHeadroom is the amount of garbage after which the collector runs, in bytes, within these values of GOGC. A leader
-	// with many writers is an eighth faster than with Go's 100. A catch-up has a larger heap, and is slower if that grows
-	// further: the first use of a page costs more than a collection.
+	// gcHeadroom is the amount of garbage after which the collector runs, in bytes. GOGC stays between minGCPercent and
+	// maxGCPercent. A leader with many writers has a heap of 15 MB, and is an eighth faster than with Go's 100. A catch-up
+	// has 90 MB, mostly without pointers. There the first use of more pages costs more time than the collections do.
 	gcHeadroom   = 48 << 20
 	minGCPercent = 50
 	maxGCPercent = 300
