@@ -87,9 +87,10 @@ func (s *State) Differences(before, now *View, from, to string) (keys []string) 
 		if list[i].version > now.At.Version {
 			break
 		}
-		known = known && !slices.ContainsFunc(list[i].clears, area.overlaps)
-		for _, key := range list[i].keys {
-			if area.has(key) {
+		for key, end := range list[i].written {
+			if end != "" {
+				known = known && !area.overlaps(span{key, end})
+			} else if area.has(key) {
 				keys = append(keys, key)
 			}
 		}

@@ -2,54 +2,74 @@ package state
 
 import (
 	"cmp"
+	"encoding/binary"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/logmesh/logmesh/codec"
 )
 
-// change is what one entry wrote in the tables.
+// change is what one entry wrote in the tables. Each member keeps more than 100,000 of them, which the garbage collector
+// must visit. So a change is small, and has one pointer.
 type change struct {
 	version uint64
 	index   codec.Index // of the entry; 0: it has none yet
-	keys    []string    // set or deleted
-	clears  []span
-	schemas bool // it wrote in SchemaTable
-	weight  int  // in recent
+	text    string      // see written
+	weight  int32       // in recent
+	schemas bool        // it wrote in SchemaTable
 }
 
-// weightBytes is how many bytes of keys weigh as much as a key.
-const weightBytes = 256
+const (
+	weightBytes = 256 // bytes of keys that weigh as much as a key
+	lengthBytes = 4   // before each key in a change's text
+)
 
 func changeOf(version uint64, writes []Write) change {
-	c := change{version: version}
-	size := 0
-	for i := range writes {
-		size += len(writes[i].Key)
-	}
-	var text strings.Builder // one allocation for all keys
-	text.Grow(size)
+	c := change{version: version, weight: 1}
+	text := make([]byte, 0, 256)
 	for i := range writes {
 		w := &writes[i]
 		c.schemas = c.schemas || describes(w)
-		switch {
-		case w.Key[0] != rowKeys:
-		case w.Op == OpClear:
-			c.clears = append(c.clears, span{string(w.Key), string(w.Value)})
-		default:
-			text.Write(w.Key)
-			all := text.String()
-			c.keys = append(c.keys, all[len(all)-len(w.Key):])
+		if w.Key[0] != rowKeys {
+			continue
+		}
+		var end []byte
+		if w.Op == OpClear {
+			end = w.Value
+		}
+		for _, key := range [...][]byte{w.Key, end} {
+			text = append(binary.BigEndian.AppendUint32(text, uint32(len(key))), key...) //nolint:gosec // a part of an entry
+		}
+		c.weight++
+	}
+	c.text = string(text)
+	c.weight += int32(len(text) / weightBytes) //nolint:gosec // a part of an entry
+	return c
+}
+
+// written yields each key that the entry has set or deleted, with an empty end, and each range that it has cleared.
+func (c *change) written(yield func(key, end string) bool) {
+	rest := c.text
+	next := func() (key string) {
+		n := lengthBytes + binary.BigEndian.Uint32([]byte(rest[:lengthBytes]))
+		key, rest = rest[lengthBytes:n], rest[n:]
+		return key
+	}
+	for rest != "" {
+		if !yield(next(), next()) {
+			return
 		}
 	}
-	c.weight = 1 + len(c.keys) + size/weightBytes
-	return c
 }
 
 // hits reports whether the entry changed something that was read. The reads are ordered.
 func (c *change) hits(r *Reads) bool {
-	return slices.ContainsFunc(c.keys, r.has) || slices.ContainsFunc(c.clears, r.touches)
+	for key, end := range c.written {
+		if end == "" && r.has(key) || end != "" && r.touches(span{key, end}) {
+			return true
+		}
+	}
+	return false
 }
 
 // keptChanges is how many keys the memory of the newest changes may have. Long keys count as several.
@@ -64,11 +84,14 @@ type recent struct {
 }
 
 func (r *recent) add(c change) {
+	if len(r.list) == cap(r.list) {
+		r.list = slices.Grow(r.list, len(r.list)) // append would copy a long list four times as often
+	}
 	r.list = append(r.list, c)
-	r.weight += c.weight
+	r.weight += int(c.weight)
 	for r.weight > keptChanges && len(r.list) > 1 {
 		r.after, r.from = r.list[0].version, r.list[0].index
-		r.weight -= r.list[0].weight
+		r.weight -= int(r.list[0].weight)
 		r.list = r.list[1:]
 	}
 }
@@ -97,11 +120,11 @@ func (r *recent) keysAfter(index codec.Index, area span, limit int) (keys []stri
 	}
 	whole := area
 	for _, c := range r.list[n:] {
-		if slices.ContainsFunc(c.clears, whole.overlaps) {
-			return nil, false
-		}
-		for _, key := range c.keys {
-			if area.has(key) {
+		for key, end := range c.written {
+			if end != "" && whole.overlaps(span{key, end}) {
+				return nil, false
+			}
+			if end == "" && area.has(key) {
 				keys = append(keys, key)
 			}
 			if len(keys) > 2*limit {
@@ -185,7 +208,12 @@ func (w *waits) hit(list []change) (wake []func()) {
 	due := map[uint64]*wait{}
 	for i := range list {
 		c := &list[i]
-		for _, key := range c.keys {
+		clears := false
+		for key, end := range c.written {
+			if end != "" {
+				clears = true
+				continue
+			}
 			maps.Copy(due, w.keys[key])
 			for s, waits := range w.spans {
 				if s.has(key) {
@@ -193,7 +221,7 @@ func (w *waits) hit(list []change) (wake []func()) {
 				}
 			}
 		}
-		if len(c.clears) > 0 {
+		if clears {
 			for id, one := range w.all {
 				if c.hits(one.reads) {
 					due[id] = one

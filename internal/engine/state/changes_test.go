@@ -11,24 +11,27 @@ import (
 // Changes that are forgotten are unknown, and never missing.
 func TestKeysAfter(t *testing.T) {
 	r := recent{after: 5, from: 10}
-	add := func(index codec.Index, weight int, keys ...string) {
-		r.add(change{version: uint64(index) - 5, index: index, keys: keys, weight: weight})
+	write := func(index codec.Index, weight int32, writes ...Write) {
+		c := changeOf(uint64(index)-5, writes)
+		c.index, c.weight = index, weight
+		r.add(c)
 	}
-	add(11, 1, "b", "x")
-	add(13, keptChanges/2, "a", "b")
+	set := func(key string) Write { return Write{Op: OpSet, Key: []byte(key)} }
+	write(11, 1, set("tb"), set("tx"))
+	write(13, keptChanges/2, set("ta"), set("tb"))
 	check := func(after codec.Index, want ...string) {
 		t.Helper()
-		keys, known := r.keysAfter(after, span{"a", "c"}, 10)
+		keys, known := r.keysAfter(after, span{"ta", "tc"}, 10)
 		require.Equal(t, want != nil, known)
 		require.Equal(t, want, keys)
 	}
 	check(9)
-	check(10, "a", "b")
-	check(12, "a", "b")
-	add(14, keptChanges/2, "b") // the first is forgotten
+	check(10, "ta", "tb")
+	check(12, "ta", "tb")
+	write(14, keptChanges/2, set("tb")) // the first is forgotten
 	check(10)
-	check(11, "a", "b")
-	check(13, "b")
-	r.add(change{version: 10, index: 15, clears: []span{{"b", "d"}}, weight: 1})
+	check(11, "ta", "tb")
+	check(13, "tb")
+	write(15, 1, Write{OpClear, []byte("tb"), []byte("td")})
 	check(14)
 }
