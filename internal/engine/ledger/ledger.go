@@ -110,6 +110,7 @@ type Ledger struct {
 	// mutexes let Save and Release write at the same time and share a sync.
 	raftMu, syncMu sync.Mutex
 	encoding       []byte // memory in which Seal encodes blocks; guarded by raftMu
+	movedAt        uint64 // sealed blocks at the last move of the horizon; guarded by raftMu
 
 	now     atomic.Pointer[state]
 	mu      sync.Mutex                  // held while now is replaced

@@ -610,3 +610,21 @@ func TestDiskBytesCountsTheLog(t *testing.T) {
 	require.NoError(t, l.Save(e, nil, true))
 	require.Greater(t, l.DiskBytes(), int64(1<<20))
 }
+
+// A wide horizon moves in steps.
+func TestHorizonMovesInSteps(t *testing.T) {
+	const keep, step, blockEntries = 2 * horizonSteps, 2, 3
+	l := founded(t, vfs.NewMem(), 1)
+	l.opts.HorizonBlocks = keep
+	for blocks := codec.Index(1); blocks <= keep+3*step; blocks++ {
+		last := 1 + blocks*blockEntries
+		require.NoError(t, l.Save(entries(l.LastIndex()+1, last, 1), &codec.HardState{Term: 1, Commit: last}, false))
+		_, err := l.Seal(last)
+		require.NoError(t, err)
+		require.NoError(t, l.SetRaftApplied(last, foldAll(entries(1, 1, 1))))
+		require.NoError(t, l.MoveHorizon(0))
+		if blocks > keep {
+			require.Equal(t, keep+(blocks-keep-1)%step, (last+1-l.FirstIndex())/blockEntries, "after %d blocks", blocks)
+		}
+	}
+}

@@ -104,8 +104,12 @@ func (l *Ledger) compare(number uint64, leaf codec.Hash, entries []codec.Entry) 
 	return d
 }
 
-// MoveHorizon hides old blocks from Raft, which then sees at most its newest
-// HorizonBlocks sealed blocks and the tail. It hides no index at or above floor
+// horizonSteps is the number of times that the horizon moves while HorizonBlocks blocks are sealed. Each move reads
+// from the database, which then sorts all deleted ranges in its memory again.
+const horizonSteps = 16
+
+// MoveHorizon hides old blocks from Raft, which then sees its newest HorizonBlocks sealed
+// blocks, up to a sixteenth more, and the tail. It hides no index at or above floor
 // (0: no such limit), and none above raft-applied. The blocks stay on disk. The
 // write is not synced: a crash may bring back a longer view.
 func (l *Ledger) MoveHorizon(floor codec.Index) error {
@@ -116,7 +120,7 @@ func (l *Ledger) MoveHorizon(floor codec.Index) error {
 	l.raftMu.Lock()
 	defer l.raftMu.Unlock()
 	next, keep := l.state().raft, uint64(l.opts.HorizonBlocks)
-	if !next.exists || next.Blocks <= keep {
+	if !next.exists || next.Blocks <= keep || next.Blocks-l.movedAt < keep/horizonSteps {
 		return nil
 	}
 	hidden, below := next.Blocks-keep, next.applied+1
@@ -140,7 +144,7 @@ func (l *Ledger) MoveHorizon(floor codec.Index) error {
 	if err != nil || end.Index <= next.Prev.Index {
 		return err
 	}
-	next.Prev = end
+	next.Prev, l.movedAt = end, next.Blocks
 	next.terms.raise(next.Prev)
 	b := l.store.batch()
 	b.record(single(prefixView), fixed(next.bounds))
