@@ -20,6 +20,7 @@ type View struct {
 	Leading bool
 	Reads   uint64     // read rounds of this leadership so far
 	Sender  codec.Role // of the sender, as this member knows it; 0: no member
+	Demoted bool       // this leader has taken the sender's vote
 	// TermAt is the term of the entry at an index; false: not in the raft view.
 	TermAt func(codec.Index) (codec.Term, bool)
 }
@@ -91,7 +92,9 @@ func (v View) header(from codec.RaftID, m *raftpb.Message) string {
 
 // entitled checks whether the sender may send m. Only voters can lead or stand for
 // election, so only they may change the log, the term or the vote. Any member
-// answers a leader, but only a voter can announce a later term.
+// answers a leader, but only a voter can announce a later term. So can a member that this
+// leader has demoted: it may have stood for election meanwhile, and then follows no leader
+// of an earlier term. That ends the leadership, so each demotion costs at most one election.
 func (v View) entitled(from codec.RaftID, m *raftpb.Message) error {
 	voter := v.Sender == codec.RoleVoter
 	switch m.GetType() {
@@ -100,7 +103,7 @@ func (v View) entitled(from codec.RaftID, m *raftpb.Message) error {
 			return errIgnored
 		}
 	case raftpb.MsgAppResp, raftpb.MsgHeartbeatResp:
-		if v.Sender == 0 || !voter && m.GetTerm() > uint64(v.Term) {
+		if v.Sender == 0 || !voter && !v.Demoted && m.GetTerm() > uint64(v.Term) {
 			return errIgnored
 		}
 	default:

@@ -210,9 +210,10 @@ func (c *Core) view(from codec.RaftID) View {
 	if _, ok := c.voter(from); ok {
 		m.Role = codec.RoleVoter
 	}
+	p := c.peers[from]
 	return View{
 		ID: c.cfg.ID, Leader: c.lead, Term: c.term, Commit: c.commit, Last: c.last(),
-		Leading: c.leading(), Reads: c.reads.rounds, Sender: m.Role, TermAt: c.termAt,
+		Leading: c.leading(), Reads: c.reads.rounds, Sender: m.Role, Demoted: p != nil && p.demoted, TermAt: c.termAt,
 	}
 }
 

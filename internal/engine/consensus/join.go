@@ -12,7 +12,7 @@ import (
 // Join adds a member as a learner. The joiner repeats its request until the
 // answer is CallOK, which means that its id is in the configuration.
 // CallUnavailable means that the change is running, or cannot be proposed now. A
-// member that asks for another role gets it. A leader first hands over, unless it is the only voter.
+// member that asks for another role gets it. A leader first hands over, unless the group needs its vote.
 func (c *Core) Join(peer codec.PeerID, j codec.Join) codec.Answer {
 	return c.call(func() codec.Answer {
 		busy := !c.mayChange()
@@ -48,9 +48,8 @@ func (c *Core) join(peer codec.PeerID, j codec.Join) codec.Answer {
 	if ok && len(m.Addrs) == 0 && len(j.Addrs) > 0 {
 		return c.proposeJoin(newChange(m.RaftID, codec.ConfigContext{Peer: m.Peer, Role: m.Role, Addrs: j.Addrs}))
 	}
-	if j.RaftID == c.cfg.ID && j.Role == codec.RoleObserver && c.members.Voters() > 1 {
-		c.resigns = true
-		return unavailable("this node leads, and hands over first")
+	if j.RaftID == c.cfg.ID && j.Role == codec.RoleObserver && c.safe(c.members.Without(c.cfg.ID)) {
+		return c.stepAside()
 	}
 	if ok && (m.Role == j.Role || m.Role == codec.RoleVoter && j.Role == codec.RoleStandby || j.RaftID == c.cfg.ID) {
 		return c.ok()

@@ -35,7 +35,6 @@ type leadership struct {
 	pendingConfig codec.Index  // no configuration is proposed before this is applied
 	wantSealed    codec.Index  // must be sealed before a snapshot can be sent; 0: none
 	outgoing      codec.RaftID // the voter to demote when there is one too many; 0: any
-	resigns       bool         // this member has asked to become an observer
 	joining       map[codec.RaftID]lease
 	expelled      map[codec.PeerID]uint64 // the tick until which a peer is removed under all its ids
 	waiting       []waiting
@@ -56,6 +55,7 @@ type peer struct {
 	beatAt     uint64         // tick of the last heartbeat to a member without a vote; 0: none
 	askedAt    uint64         // tick of its last write or strong read; 0: never
 	delayed    *delayed       // nil: no append waits
+	demoted    bool           // it has lost its vote in this leadership
 	superseded bool           // its peer joined under another id
 	leaving    uint64         // tick at which the request to remove it expires; 0: there is none
 }

@@ -458,8 +458,29 @@ func TestLeaderBecomesObserver(t *testing.T) {
 	n.ticks(3 * electionTicks)
 	require.Equal(t, old, n.leader().id, "the group needs its vote")
 	n.sever(away, false)
+	n.ticks(electionTicks)
 	n.join(old, codec.RoleObserver)
 	require.Equal(t, codec.RoleObserver, n.role(old))
+}
+
+// A voter begins an election while the leader demotes it. Its term is then later than the group's.
+func TestDemotedCandidateFollowsAgain(t *testing.T) {
+	n := trio(t)
+	l := n.elect()
+	id := l.id%3 + 1
+	candidate := n.nodes[id]
+	n.sever(id, true)
+	n.join(id, codec.RoleObserver)
+	order, err := proto.Marshal(&raftpb.Message{
+		Type: raftpb.MsgTimeoutNow.Enum(), From: new(uint64(l.id)), To: new(uint64(id)), Term: new(uint64(l.core.term)),
+	})
+	require.NoError(t, err)
+	require.NoError(t, candidate.core.Step(l.id, order)) // of an earlier hand-over
+	n.pump(candidate)
+	n.settle()
+	require.Greater(t, candidate.core.term, l.core.term)
+	n.sever(id, false)
+	n.until("it follows", func() bool { return n.leader() != nil && n.follows(id) })
 }
 
 // A standby notices the loss of its leader, although it never stands for

@@ -245,11 +245,10 @@ func (c *Core) replaying() bool {
 	return c.behind > 0 && !c.caughtUp(c.commit-min(c.commit, c.behind))
 }
 
-// handOver tries to transfer leadership from a leader that replays, leaves or resigns. The
+// handOver tries to transfer leadership from a leader that replays or leaves. The
 // library ends an attempt after an election timeout.
 func (c *Core) handOver() {
-	resigns := c.resigns && c.safe(c.members.Without(c.cfg.ID)) // otherwise the successor could not take its vote
-	leaves := (c.isLeaving(c.cfg.ID) || resigns) && c.now-c.since >= c.cfg.ticks(tenure)
+	leaves := c.isLeaving(c.cfg.ID) && c.now-c.since >= c.cfg.ticks(tenure)
 	if !c.replaying() && !leaves || c.transferring() {
 		return
 	}

@@ -234,6 +234,9 @@ func (c *Core) applyConfig(e codec.Entry) error {
 	peer, role := c.peerOf(id), "none"
 	if m, ok := next.Member(id); ok {
 		peer, role = m.Peer, m.Role.String()
+		if old, _ := c.members.Member(id); c.leading() && old.Role == codec.RoleVoter && m.Role != codec.RoleVoter {
+			c.peer(id).demoted = true
+		}
 	} else if next.Restricted {
 		c.former[id] = former{peer, c.now}
 	}
