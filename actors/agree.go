@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -168,6 +169,10 @@ func (c *coordinator) arrived() {
 	s := c.s
 	if s.root.Blocks > 0 {
 		ours, err := c.ledger.RootAt(s.root.Blocks)
+		if errors.Is(err, codec.ErrUnavailable) && c.ledger.Head().Blocks > s.root.Blocks {
+			c.restart() // Raft has gone on meanwhile, and the blocks were pruned: compare with a newer root
+			return
+		}
 		if err != nil {
 			c.fail(fmt.Errorf("compare with the agreed root: %w", err))
 			return

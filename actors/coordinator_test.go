@@ -40,7 +40,7 @@ type syncer struct {
 	news   []News
 }
 
-func (x *syncer) told(n News) {
+func (x *syncer) record(n News) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.news = append(x.news, n)
@@ -66,7 +66,7 @@ func newSyncerOn(t *testing.T, l *ledger.Ledger, peers ...*fakePeer) *syncer {
 	x.coord = &coordinator{
 		env: env{
 			self: self, ledger: x.ledger, network: asyncNetwork{x.net, t.Context()}, sched: goroutines{}, log: x.logs.logger(), fail: x.fail,
-			trusted: func(codec.PeerID) bool { return true }, announce: x.told,
+			trusted: func(codec.PeerID) bool { return true }, announce: x.record,
 		},
 		fetcherFailed: x.fetcherGone, group: testGroup,
 		nonce: func() uint64 { nonce++; return nonce },
@@ -416,7 +416,7 @@ func TestSyncDamagedBlocks(t *testing.T) {
 			require.Equal(t, p.Peer == peers[2].id, p.State == "out", "%s is %s", p.Peer, p.State)
 		}
 		require.Contains(t, x.logs.String(), "out for this catch-up")
-		x.requireTold(peers[2].id)
+		x.requireNews(peers[2].id)
 		for _, p := range x.coord.view.Load().Peers {
 			if p.Peer == peers[2].id {
 				require.Equal(t, uint64(1), p.FailedProofs)
@@ -426,9 +426,9 @@ func TestSyncDamagedBlocks(t *testing.T) {
 	})
 }
 
-// requireTold checks the news of a session in which a peer was excluded: complete and
+// requireNews checks the news of a session in which a peer was excluded: complete and
 // in order.
-func (x *syncer) requireTold(dropped codec.PeerID) {
+func (x *syncer) requireNews(dropped codec.PeerID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	var order []string
@@ -580,6 +580,37 @@ func TestSyncUntil(t *testing.T) {
 			p.set(func(p *fakePeer) { p.head = 57 })
 		}
 		x.requireDone(10*time.Second, log, 57)
+	})
+}
+
+// prunedLedger has lost the roots of all smaller trees.
+type prunedLedger struct{ *ledger.Ledger }
+
+func (l prunedLedger) RootAt(blocks uint64) (codec.Hash, error) {
+	if blocks < l.Head().Blocks {
+		return codec.Hash{}, codec.ErrUnavailable
+	}
+	return l.Ledger.RootAt(blocks)
+}
+
+// While a session waits, Raft goes on, and the blocks of the session's root are pruned.
+func TestSyncOvertakenByPruning(t *testing.T) {
+	log := newLog(t, 60, 1000, "a")
+	synctest.Test(t, func(t *testing.T) {
+		peers := members(log, 3, 50)
+		x := newSyncer(t, peers...)
+		x.send(run(func() { x.coord.ledger = prunedLedger{x.ledger} }))
+		x.want(syncWanted{why: "held snapshot", until: log.ends[54].Index})
+		answered, _ := x.done(20 * time.Second)
+		require.False(t, answered, "no peer has that index yet")
+		require.NoError(t, x.ledger.Release(50, log.blocks[50:57]))
+		for _, p := range peers {
+			p.set(func(p *fakePeer) { p.head = 57 })
+		}
+		answered, err := x.done(10 * time.Second)
+		require.NoError(t, x.failure())
+		require.NoError(t, err)
+		require.True(t, answered)
 	})
 }
 
