@@ -33,7 +33,8 @@ func (r *raftActor) asked(m asked) {
 	if q, ok := m.m.(*codec.Join); ok {
 		r.noteJoin(m.peer, q.RaftID)
 	}
-	if r.core == nil {
+	// The configuration of a joiner may be old, and list its peer under an earlier raft id. Others must not rely on it.
+	if _, members := m.m.(*codec.Members); r.core == nil || members && !r.wasMember {
 		m.reply(codec.Answer{Status: codec.CallUnavailable, Reason: "this node is still joining", Config: r.ledger.HeadConfig()})
 		return
 	}

@@ -122,6 +122,17 @@ func TestGroupOfOne(t *testing.T) {
 	})
 }
 
+// A node that runs Raft states no configuration before it is a member. It might pass for the voter that it once was.
+func TestJoinerStatesNoMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := openLedger(t, self)
+		require.NoError(t, l.OpenEmpty())
+		x := newLoneOn(t, l, &fakeNetwork{})
+		require.Equal(t, codec.CallUnavailable, x.Called(x.context(), "peer", &codec.Members{}).Status)
+		require.True(t, x.Status().Open)
+	})
+}
+
 // Cancelled waiters are removed.
 func TestGroupForgetsWaiters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
