@@ -170,7 +170,7 @@ func (c *coordinator) arrived() {
 	if s.root.Blocks > 0 {
 		ours, err := c.ledger.RootAt(s.root.Blocks)
 		if errors.Is(err, codec.ErrUnavailable) && c.ledger.Head().Blocks > s.root.Blocks {
-			c.restart() // Raft has gone on meanwhile, and the blocks were pruned: compare with a newer root
+			c.restart() // Raft has gone on meanwhile, and the blocks were pruned
 			return
 		}
 		if err != nil {

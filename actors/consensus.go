@@ -168,7 +168,8 @@ func (r *raftActor) Receive(m any) {
 			r.fail(err)
 			return
 		}
-		if r.notifySoon(); !again {
+		r.notifySoon()
+		if !again {
 			return
 		}
 	case stopping:
@@ -192,7 +193,8 @@ func (r *raftActor) notifySoon() {
 	}
 	r.notifying = true
 	r.after(noticeDelay, func() {
-		if r.notifying = false; r.driver != nil {
+		r.notifying = false
+		if r.driver != nil {
 			r.driver.Notify()
 		}
 	})

@@ -190,8 +190,9 @@ func (c *Core) replicate(b *batch, m *raftpb.Message) {
 		b.After = append(b.After, out)
 		return
 	}
-	// A member that is being removed must learn of the commit while the leader still knows its peer.
-	out.Notice = m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0 && c.applied >= c.pendingConfig && !c.awaits(out.To)
+	empty := m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0
+	changing := c.applied < c.pendingConfig // a removed member must learn of the commit while the leader still knows its peer
+	out.Notice = empty && !changing && !c.awaits(out.To)
 	b.Now = append(b.Now, out)
 }
 
