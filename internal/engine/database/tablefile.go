@@ -12,6 +12,8 @@ import (
 const (
 	// tablePiece is the size of the pieces in which a table is written.
 	tablePiece = 1 << 20
+	// tableBuffer has room for a piece and the block that completes it.
+	tableBuffer = tablePiece + tablePiece/4
 	// page is the alignment and the unit of direct writes, in memory and in the file.
 	page = 4096
 )
@@ -32,7 +34,9 @@ type tableFile struct {
 }
 
 // tableBuffers has the memory for two pieces of a table.
-var tableBuffers = sync.Pool{New: func() any { return new([2][]byte) }}
+var tableBuffers = sync.Pool{New: func() any {
+	return &[2][]byte{make([]byte, 0, tableBuffer), make([]byte, 0, tableBuffer)}
+}}
 
 // NewTableFile returns a writer for a table that a database will ingest. Finish syncs and closes the file.
 func NewTableFile(file vfs.File) objstorage.Writable {

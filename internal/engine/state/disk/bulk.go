@@ -7,8 +7,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/cockroachdb/pebble/v2/objstorage"
-	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -110,16 +108,17 @@ func clearRanges(table *sstable.Writer, writes []state.Write, order, clears []pl
 // fetchAhead is the number of writes that touch gets at once.
 const fetchAhead = 64
 
-// touch reads a few bytes of each write. In the order of their keys, the writes lie all over the memory. In this loop
-// the processor waits for many of them at once, instead of for one after the other.
+// touch reads a few bytes of each write. In the order of their keys, the writes lie all over the memory. In these short
+// loops the processor waits for many of them at once, instead of for one after the other.
 func (d *Store) touch(writes []state.Write, order []place) {
+	var all [2 * fetchAhead][]byte
+	for i, p := range order {
+		all[2*i], all[2*i+1] = writes[p.at].Key, writes[p.at].Value
+	}
 	sum := d.touched
-	for _, p := range order {
-		w := &writes[p.at]
-		for _, b := range [...][]byte{w.Key, w.Value} {
-			for i := 0; i < min(len(b), 256); i += 64 {
-				sum += b[i]
-			}
+	for _, b := range all[:2*len(order)] {
+		if n := len(b); n > 0 {
+			sum += b[0] + b[n/2] + b[n-1]
 		}
 	}
 	d.touched = sum
@@ -134,13 +133,7 @@ func (d *Store) newTable(name string, level int) (*sstable.Writer, error) {
 	}
 	opts := d.options()
 	opts.EnsureDefaults()
-	var to objstorage.Writable
-	if level == lastLevel {
-		to = database.NewTableFile(file)
-	} else { // through the page cache, because a compaction soon reads it
-		to = objstorageprovider.NewFileWritable(vfs.NewSyncingFile(file, vfs.SyncingFileOptions{BytesPerSync: opts.BytesPerSync}))
-	}
-	return sstable.NewWriter(to, opts.MakeWriterOptions(level, d.db.FormatMajorVersion().MaxTableFormat())), nil
+	return sstable.NewWriter(database.NewTableFile(file), opts.MakeWriterOptions(level, d.db.FormatMajorVersion().MaxTableFormat())), nil
 }
 
 // place refers to a write by its index in a list.
