@@ -314,11 +314,14 @@ func (c *client) late(err error) error {
 	return err
 }
 
-// deliver handles an outcome from replay. It is called for the requests of all sessions, so
-// it ignores other sessions quickly.
+// owns reports whether a session is the open one of this client.
+func (c *client) owns(session codec.SessionID) bool {
+	return session != 0 && session == codec.SessionID(c.session.Load())
+}
+
+// deliver handles an outcome from replay. The client may have left its session since the entry was applied.
 func (c *client) deliver(o state.Outcome) {
-	session := c.session.Load()
-	if len(o.Nonce) == 0 && (session == 0 || codec.SessionID(session) != o.Session) {
+	if len(o.Nonce) == 0 && !c.owns(o.Session) {
 		return
 	}
 	c.mu.Lock()

@@ -159,6 +159,7 @@ func (g *Group) spawn() {
 	r := g.replay
 	r.init(g.env("replay", "replay"), cfg.State, cfg.Procedures, &g.checkpoint)
 	r.result, r.missed, r.keepLog, r.bulk = g.client.deliver, g.client.missed, cfg.KeepLog, cmp.Or(cfg.Bulk, state.BulkEntries)
+	cfg.State.Reports = g.client.owns
 	r.settle = func(o *state.Origin, done func()) { g.consensus.post(func() { g.consensus.settle(o, done) }) }
 	r.execution.append, r.execution.yield = g.consensus.append, g.consensus.yield
 	r.execution.executor.Operator = func(p codec.PeerID) (operates, restricted bool) {

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,6 +62,7 @@ func (s *State) Begin(now time.Time, entries []codec.Entry, out func(Outcome)) (
 	s.mu.Lock()
 	c.bulk = len(entries) >= BulkEntries && len(s.waits.all) == 0
 	s.mu.Unlock()
+	c.writes = slices.Grow(c.writes, len(entries)+len(entries)/4) // most entries have one write, and sessions add some
 	for i := range entries {
 		s.apply(c, &entries[i])
 	}
@@ -167,12 +169,13 @@ func (s *State) command(to *commit, e *codec.Entry, c codec.Command) {
 		return // no member writes such an entry
 	}
 	o := Outcome{Session: c.Session, Seq: c.Seq, Index: e.Index, Version: s.at.Version + 1, Result: x.Result, Answer: x.Answer}
-	if x.On != [8]byte(s.at.Hash[:8]) {
-		o.Skipped = true
+	o.Skipped = x.On != [8]byte(s.at.Hash[:8])
+	if s.Reports == nil || s.Reports(c.Session) {
 		to.results = append(to.results, o)
+	}
+	if o.Skipped {
 		return
 	}
-	to.results = append(to.results, o)
 	s.at.Hash, s.buf = next(s.at.Hash, e.Data, s.buf)
 	s.at.Version++
 	s.at.Time = max(s.at.Time, x.Time)

@@ -18,6 +18,10 @@ const Format = "kv/1"
 // State is the state of a group on one member: the tables' rows and the client sessions.
 // One goroutine applies entries. All methods that say so may be called by others.
 type State struct {
+	// Reports selects the sessions whose requests have outcomes; nil: all. Every opening of a session has one. Set it
+	// before the first entry is applied.
+	Reports func(codec.SessionID) bool
+
 	store Store
 
 	// Owned by the goroutine that applies.
