@@ -48,8 +48,13 @@ func (c *Core) join(peer codec.PeerID, j codec.Join) codec.Answer {
 	if ok && len(m.Addrs) == 0 && len(j.Addrs) > 0 {
 		return c.proposeJoin(newChange(m.RaftID, codec.ConfigContext{Peer: m.Peer, Role: m.Role, Addrs: j.Addrs}))
 	}
-	if j.RaftID == c.cfg.ID && j.Role == codec.RoleObserver && c.safe(c.members.Without(c.cfg.ID)) {
-		return c.stepAside()
+	if j.RaftID == c.cfg.ID && j.Role == codec.RoleObserver {
+		if !c.tenured() {
+			return unavailable("the leader is new")
+		}
+		if c.safe(c.members.Without(c.cfg.ID)) {
+			return unavailable(c.stepAside().Reason) // also without a successor: one may soon be ready
+		}
 	}
 	if ok && (m.Role == j.Role || m.Role == codec.RoleVoter && j.Role == codec.RoleStandby || j.RaftID == c.cfg.ID) {
 		return c.ok()

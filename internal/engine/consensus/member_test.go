@@ -463,6 +463,24 @@ func TestLeaderBecomesObserver(t *testing.T) {
 	require.Equal(t, codec.RoleObserver, n.role(old))
 }
 
+// Two voters that want to become observers must not pass the leadership back and forth.
+func TestNewLeaderDoesNotStepAside(t *testing.T) {
+	n := trio(t)
+	first := n.elect()
+	n.ticks(3 * electionTicks)
+	ask := func(l *node) codec.CallStatus {
+		return l.core.Join(l.peer, codec.Join{RaftID: l.id, Role: codec.RoleObserver}).Status
+	}
+	require.Equal(t, codec.CallUnavailable, ask(first))
+	n.until("another leads", func() bool { return n.leader() != nil && n.leader() != first })
+	second := n.leader()
+	for range second.core.cfg.ticks(tenure) - 2 {
+		require.Equal(t, codec.CallUnavailable, ask(second))
+		n.ticks(1)
+		require.Equal(t, second.id, n.leader().id)
+	}
+}
+
 // A voter begins an election while the leader demotes it. Its term is then later than the group's.
 func TestDemotedCandidateFollowsAgain(t *testing.T) {
 	n := trio(t)

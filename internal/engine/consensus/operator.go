@@ -248,7 +248,7 @@ func (c *Core) replaying() bool {
 // handOver tries to transfer leadership from a leader that replays or leaves. The
 // library ends an attempt after an election timeout.
 func (c *Core) handOver() {
-	leaves := c.isLeaving(c.cfg.ID) && c.now-c.since >= c.cfg.ticks(tenure)
+	leaves := c.isLeaving(c.cfg.ID) && c.tenured()
 	if !c.replaying() && !leaves || c.transferring() {
 		return
 	}
@@ -256,6 +256,9 @@ func (c *Core) handOver() {
 		c.transfer(id)
 	}
 }
+
+// tenured reports whether this leader has led long enough to hand over on its own wish.
+func (c *Core) tenured() bool { return c.now-c.since >= c.cfg.ticks(tenure) }
 
 func (c *Core) transfer(to codec.RaftID) {
 	c.cfg.Logger.Info("handing leadership over", "peer", string(c.peerOf(to)))
