@@ -259,7 +259,7 @@ func (l *local) status(ctx context.Context, out io.Writer) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintf(out, "%d of %d nodes are online, %d healthy\n", online, len(l.numbers()), len(well)); err != nil || len(well) < len(l.numbers()) {
+	if _, err := fmt.Fprintf(out, "%d of %d nodes are online, %d without alerts\n", online, len(l.numbers()), len(well)); err != nil || len(well) < len(l.numbers()) {
 		return errors.Join(err, errFailed)
 	}
 	ctx, cancel := context.WithTimeout(ctx, onlineWithin)
