@@ -15,6 +15,7 @@ import (
 
 	"github.com/logmesh/logmesh/internal/ops/web/webtest"
 	"github.com/logmesh/logmesh/internal/testing/built"
+	"github.com/logmesh/logmesh/internal/testing/longtest"
 )
 
 // startQuickstart begins to load files into a group whose members serve slowly, and
@@ -47,6 +48,7 @@ func startQuickstart(t *testing.T) (cmd *exec.Cmd, temp, page string) {
 
 // The page of the late node shows its catch-up. Then all data is compared.
 func TestQuickstart(t *testing.T) {
+	longtest.Skip(t)
 	t.Parallel()
 	browser := webtest.Open(t)
 	cmd, temp, page := startQuickstart(t)

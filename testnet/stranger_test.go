@@ -11,6 +11,7 @@ import (
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/internal/ops/api"
+	"github.com/logmesh/logmesh/internal/testing/longtest"
 )
 
 const keyDiffers = "the group key differs"
@@ -18,6 +19,7 @@ const keyDiffers = "the group key differs"
 // M8, H6: a node with another key is told so, and learns nothing; the members
 // say it once per peer, however long it tries.
 func TestWrongKey(t *testing.T) {
+	longtest.Skip(t)
 	t.Parallel()
 	members := newGroup(t, 2)
 	put(t, members[0], "secret", "known to members")

@@ -19,6 +19,7 @@ import (
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/web"
 	"github.com/logmesh/logmesh/internal/ops/web/webtest"
+	"github.com/logmesh/logmesh/internal/testing/longtest"
 	"github.com/logmesh/logmesh/machine/machinetest"
 )
 
@@ -31,6 +32,7 @@ var (
 
 // TestPage shows what a made-up node says in one browser.
 func TestPage(t *testing.T) {
+	longtest.Skip(t)
 	b := webtest.Open(t)
 	for _, test := range []struct {
 		name  string

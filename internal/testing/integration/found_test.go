@@ -107,6 +107,7 @@ func TestTwoFoundings(t *testing.T) {
 // All nodes get the same list of addresses without peer ids, and are to found the group. The first one does, when the
 // others are there, and they join it. A node that lost its directory joins, too.
 func TestFoundFromList(t *testing.T) {
+	longtest.Skip(t)
 	t.Parallel()
 	ctx, key, dirs := testContext(t), logmesh.NewKey(), []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	var list []string

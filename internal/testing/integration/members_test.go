@@ -154,6 +154,7 @@ func TestLeaveAndReturn(t *testing.T) {
 
 // A standby is removed while it is away, because another member runs at its address. It returns by itself.
 func TestReturnAfterAbsence(t *testing.T) {
+	longtest.Skip(t)
 	t.Parallel()
 	var log records
 	c := startCluster(&cluster{

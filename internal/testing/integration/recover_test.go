@@ -86,6 +86,7 @@ func (c *cluster) toldApart(i int, r logmesh.Recovery) {
 // learn from it, although they are a majority of the old group and elect a leader
 // there. With empty directories they join.
 func TestMajorityGoneForGood(t *testing.T) {
+	longtest.Skip(t)
 	longtest.Heavy(t)
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -192,6 +193,7 @@ func TestRecoverFromAnObserver(t *testing.T) {
 // that lost entries which it had acknowledged. Such a node does not start, but it can be
 // recovered: its data is there, and new members join.
 func TestRecoverWhatMustNotTakePart(t *testing.T) {
+	longtest.Skip(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.voters(3)
