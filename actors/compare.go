@@ -218,22 +218,15 @@ func (o ownPages) page(ctx context.Context, of codec.Checkpoint, number uint64) 
 
 // ofProvider reads the provider's checkpoint.
 func ofProvider[T any](ctx context.Context, g *Group, of codec.Checkpoint, read func(*state.Checkpoint) (T, error)) (T, error) {
-	type answer struct {
-		value T
-		err   error
-	}
-	a, err := await(ctx, g, func(done func(answer)) {
+	return awaitResult(ctx, g, func(done func(T, error)) {
 		g.send(&g.provider.env, run(func() {
-			var a answer
 			if c := g.provider.use(of.Index); c != nil && c.Checkpoint == of {
-				a.value, a.err = read(c)
+				done(read(c))
 			} else {
-				a.err = codec.ErrUnavailable
+				done(*new(T), codec.ErrUnavailable)
 			}
-			done(a)
 		}))
 	})
-	return a.value, errors.Join(err, a.err)
 }
 
 // peerPages is the provider of a peer.
@@ -247,17 +240,11 @@ type peerPages struct {
 
 // ask opens a sync stream to a peer.
 func (g *Group) ask(ctx context.Context, peer codec.PeerID) (*peerPages, error) {
-	type answer struct {
-		conn Conn
-		err  error
-	}
-	a, err := await(ctx, g, func(done func(answer)) {
-		g.network.OpenSync(peer, openTimeout, func(c Conn, err error) { done(answer{c, err}) })
-	})
-	if err = errors.Join(err, a.err); err != nil {
+	conn, err := awaitResult(ctx, g, func(done func(Conn, error)) { g.network.OpenSync(peer, openTimeout, done) })
+	if err != nil {
 		return nil, err
 	}
-	p := &peerPages{g: g, conn: a.conn, frames: make(chan Frame, connTokens), ended: make(chan error, 1)}
+	p := &peerPages{g: g, conn: conn, frames: make(chan Frame, connTokens), ended: make(chan error, 1)}
 	p.conn.Start(0, fetcherFrames, func(f Frame) { p.frames <- f }, func(err error) { p.ended <- err })
 	return p, nil
 }

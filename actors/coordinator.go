@@ -193,11 +193,11 @@ func (c *coordinator) do(effect catchup.Effect) {
 	case catchup.Send:
 		c.fetcher(e.Peer).send(e.Message)
 	case catchup.Release:
-		m := release{session: s.id, Release: e, fill: s.want.repair, reply: c.address}
 		if s.state != nil {
-			m.pages = s.state.incoming
+			c.storer.send(releasePages{session: s.id, first: e.First, pages: e.Blocks, into: s.state.incoming, reply: c.address})
+		} else {
+			c.storer.send(release{session: s.id, Release: e, fill: s.want.repair, reply: c.address})
 		}
-		c.storer.send(m)
 	case catchup.Broadcast:
 		if err := c.network.Broadcast(c.request(nil)); err != nil {
 			c.log.Debug("availability request was not sent", "err", err)

@@ -8,7 +8,7 @@
 //	saver        the synced writes of a Ready    save                                  saved to consensus
 //	coordinator  a catchup.Plan per sync session offers, blocks, ends                  Fetch, Extend, Trim, Cancel to fetchers; release to storer; syncDone to consensus
 //	fetcher      the sync stream to one peer     Fetch …, frames of its stream         frames; blocks and ends to coordinator
-//	storer       writes to the synced view       release                               stored to coordinator; committed and advance to replay
+//	storer       writes to the synced view       release, releasePages                 stored to coordinator; committed and advance to replay
 //	replay       the state, its applied index    committed, advance, requests, queries results to callers; entries to consensus
 //	provider     the sessions of remote peers    frames of their streams               blocks to the sessions' writers
 //

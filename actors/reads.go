@@ -50,14 +50,7 @@ func (b *readBatch) round() {
 
 // ReadIndex returns an index at which a read is linearizable (thesis, section 6.4).
 func (g *Group) ReadIndex(ctx context.Context) (codec.Index, error) {
-	type answer struct {
-		index codec.Index
-		err   error
-	}
-	a, err := await(ctx, g, func(done func(answer)) {
-		g.Confirm(func(i codec.Index, err error) { done(answer{i, err}) })
-	})
-	return a.index, cmp.Or(err, a.err)
+	return awaitResult(ctx, g, g.Confirm)
 }
 
 // Confirm is like ReadIndex, but calls done instead of waiting.
@@ -135,4 +128,16 @@ func await[T any](ctx context.Context, g *Group, begin func(done func(T))) (valu
 	case <-g.done:
 		return value, ErrClosed
 	}
+}
+
+// awaitResult is await for work that can fail.
+func awaitResult[T any](ctx context.Context, g *Group, begin func(done func(T, error))) (T, error) {
+	type result struct {
+		value T
+		err   error
+	}
+	r, err := await(ctx, g, func(done func(result)) {
+		begin(func(value T, err error) { done(result{value, err}) })
+	})
+	return r.value, cmp.Or(err, r.err)
 }

@@ -15,12 +15,19 @@ type (
 	release struct {
 		session uint64
 		catchup.Release
-		fill  bool           // they fill a hole
-		pages state.Incoming // not nil: they are pages of a checkpoint
+		fill  bool // they fill a hole
 		reply *address
 	}
-	// stored says that released blocks are durable, or that the ledger refused them with
-	// err.
+	// releasePages asks the storer to store pages of a checkpoint, which arrive in order.
+	releasePages struct {
+		session uint64
+		first   uint64
+		pages   [][]byte
+		into    state.Incoming
+		reply   *address
+	}
+	// stored says that released blocks are durable, or pages are written, or that they were
+	// refused with err.
 	stored struct {
 		session uint64
 		catchup.Stored
@@ -46,16 +53,18 @@ type storer struct {
 	env
 	replay *address
 
-	waiting []release // releases that wait for disk space; the plan's window limits them
+	waiting []func() // releases that wait for disk space; the plan's window limits them
 }
 
 func (s *storer) Receive(m any) {
 	switch m := m.(type) {
 	case release:
-		s.waiting = append(s.waiting, m)
-		if len(s.waiting) == 1 {
-			s.storeWaiting()
-		}
+		s.enqueue(func() { s.release(m) })
+	case releasePages:
+		s.enqueue(func() {
+			err := m.into.Add(m.pages)
+			m.reply.send(stored{session: m.session, Stored: catchup.Stored{Through: m.first + uint64(len(m.pages))}, err: err})
+		})
 	case pagesLeft:
 		if err := m.Close(); err != nil {
 			s.log.Warn("pages of the group's state were lost", "err", err)
@@ -67,6 +76,12 @@ func (s *storer) Receive(m any) {
 	}
 }
 
+func (s *storer) enqueue(store func()) {
+	if s.waiting = append(s.waiting, store); len(s.waiting) == 1 {
+		s.storeWaiting()
+	}
+}
+
 // storeWaiting stores the waiting releases in order, as long as the disk has room.
 func (s *storer) storeWaiting() {
 	for len(s.waiting) > 0 {
@@ -74,9 +89,9 @@ func (s *storer) storeWaiting() {
 			s.after(spaceEvery, s.storeWaiting)
 			return
 		}
-		m := s.waiting[0]
+		store := s.waiting[0]
 		s.waiting = s.waiting[1:]
-		s.release(m)
+		store()
 	}
 	s.waiting = nil // or the last blocks stay in memory
 }
@@ -84,11 +99,6 @@ func (s *storer) storeWaiting() {
 // release stores blocks. A failed disk stops the group. Blocks that do not fit the log end
 // the session.
 func (s *storer) release(m release) {
-	if m.pages != nil {
-		err := m.pages.Add(m.Blocks)
-		m.reply.send(stored{session: m.session, Stored: catchup.Stored{Through: m.First + uint64(len(m.Blocks))}, err: err})
-		return
-	}
 	before := s.ledger.Whole()
 	var blocks []ledger.Block
 	var err error
