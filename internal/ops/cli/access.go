@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/internal/engine/text"
@@ -29,8 +28,6 @@ all rights. In a restricted group, only members may ask for anything, each withi
   logmesh access revoke web --nodes
   logmesh access log`,
 	}
-	parent(cmd, a.accessRestrict(), a.accessSet(), a.accessRevoke(), a.accessLog())
-	unknown := cmd.RunE
 	a.request(cmd, func(ctx context.Context, c *api.Client, _ []string) error {
 		now, err := c.Access(ctx)
 		if err != nil {
@@ -38,29 +35,18 @@ all rights. In a restricted group, only members may ask for anything, each withi
 		}
 		return a.showAccess(now)
 	})
-	list := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if len(args) > 0 {
-			return unknown(cmd, args)
-		}
-		return list(cmd, args)
-	}
-	return a.jsonFlag(cmd, "print JSON")
+	return a.jsonFlag(parent(cmd, a.accessRestrict(), a.accessSet(), a.accessRevoke(), a.accessLog()), "print JSON")
 }
 
 func (a *app) showAccess(now logmesh.Access) error {
-	if a.json {
-		return printJSON(a.out, now)
+	var lines []string
+	if now.Restricted || len(now.Tokens) > 0 {
+		lines = a.tableLines(show.Access(now))
 	}
 	if !now.Restricted {
-		if len(now.Tokens) > 0 {
-			if err := a.printTable(show.Access(now)); err != nil {
-				return err
-			}
-		}
-		return a.printLines([]string{"the group is open: each holder of its key has all rights. `logmesh access restrict` changes that"})
+		lines = append(lines, "the group is open: each holder of its key has all rights. `logmesh access restrict` changes that")
 	}
-	return a.printTable(show.Access(now))
+	return a.print(now, lines)
 }
 
 func (a *app) accessRestrict() *cobra.Command {
@@ -143,10 +129,7 @@ func (a *app) accessLog() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if a.json {
-			return printJSON(a.out, log)
-		}
-		return a.printTable(show.AccessLog(log.Changes))
+		return a.print(log, a.tableLines(show.AccessLog(log.Changes)))
 	})
 	cmd.Flags().IntVar(&limit, "limit", limit, "how `many` changes, the newest")
 	return a.jsonFlag(cmd, "print JSON")
@@ -180,9 +163,7 @@ type right struct{ at *logmesh.Right }
 
 func rightFlag(cmd *cobra.Command, at *logmesh.Right, usage string) {
 	cmd.Flags().Var(right{at}, "right", usage)
-	if err := cmd.RegisterFlagCompletionFunc("right", cobra.FixedCompletions([]string{"read", "write", "operate"}, cobra.ShellCompDirectiveNoFileComp)); err != nil {
-		panic(err) // the flag was added a moment ago
-	}
+	completeFlag(cmd, "right", []string{"read", "write", "operate"}, cobra.ShellCompDirectiveNoFileComp)
 }
 
 func (r right) String() string {
@@ -224,5 +205,3 @@ func (s *span) Set(given string) error {
 	*s.at = api.Span(d)
 	return err
 }
-
-var _, _ pflag.Value = right{}, &span{}

@@ -24,9 +24,14 @@ func (a *app) completeSettings(cmd *cobra.Command, scope config.Scope) {
 		directive := map[config.Path]cobra.ShellCompDirective{
 			config.NoPath: cobra.ShellCompDirectiveNoFileComp, config.Socket: cobra.ShellCompDirectiveNoFileComp, config.File: cobra.ShellCompDirectiveDefault, config.Directory: cobra.ShellCompDirectiveFilterDirs,
 		}[s.Path]
-		if err := cmd.RegisterFlagCompletionFunc(s.Name, cobra.FixedCompletions(s.Words, directive)); err != nil {
-			panic(err) // the flag was added a moment ago
-		}
+		completeFlag(cmd, s.Name, s.Words, directive)
+	}
+}
+
+// completeFlag adds completions for the values of a flag that the command has.
+func completeFlag(cmd *cobra.Command, name string, words []string, directive cobra.ShellCompDirective) {
+	if err := cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(words, directive)); err != nil {
+		panic(err) // the flag was added a moment ago
 	}
 }
 
@@ -41,7 +46,7 @@ func (a *app) completing(list func(ctx context.Context, c *api.Client, begun str
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		if err := a.configure(cmd.Flags(), forClient); err != nil {
+		if _, err := a.configure(cmd.Flags(), forClient); err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		c, err := a.client()

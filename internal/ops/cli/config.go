@@ -60,11 +60,10 @@ The exit status is 2 if a setting is wrong. The others are shown nevertheless.`,
 		Example: "  logmesh config show\n  logmesh config show --config /etc/logmesh/config.toml --role observer\n  logmesh config show --json",
 		Args:    exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			file, err := configFile(cmd.Flags())
-			if err != nil {
-				return usageError{err}
+			file, err := a.configure(cmd.Flags(), forAll)
+			if file == nil {
+				return err
 			}
-			err = a.load(cmd.Flags(), forAll, file)
 			return errors.Join(a.showSettings(file.Path), err)
 		},
 	}
@@ -91,7 +90,7 @@ func (a *app) showSettings(file string) error {
 		rows = append(rows, row)
 	}
 	if a.json {
-		return printJSON(a.out, map[string]any{"file": file, "settings": rows})
+		return a.printJSON(map[string]any{"file": file, "settings": rows})
 	}
 	return w.Flush()
 }
@@ -119,11 +118,11 @@ The exit status is 0 without errors, 2 if a setting is wrong, and 1 if only the 
 					return err
 				}
 			}
-			file, err := configFile(cmd.Flags())
-			if err != nil {
-				return usageError{err}
+			file, err := a.configure(cmd.Flags(), forAll)
+			if file == nil {
+				return err
 			}
-			if err := errors.Join(a.load(cmd.Flags(), forAll, file), a.troubles()); err != nil {
+			if err := errors.Join(err, a.troubles()); err != nil {
 				return err
 			}
 			a.say("nothing is wrong with the settings (%s)", cmp.Or(file.Path, "no file"))
@@ -178,7 +177,8 @@ const configFileName = "config.toml"
 func (a *app) configured(cmd *cobra.Command, scope config.Scope) {
 	a.settingFlags(cmd, scope)
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		return a.configure(cmd.Flags(), scope)
+		_, err := a.configure(cmd.Flags(), scope)
+		return err
 	}
 }
 
@@ -197,22 +197,18 @@ func (a *app) table() *config.Table {
 	return &a.rows
 }
 
-// configure sets the settings in a scope from flags, environment and file.
-func (a *app) configure(fl *pflag.FlagSet, scope config.Scope) error {
+// configure sets the settings in a scope from flags, environment and file. It returns the file, or nil
+// if that cannot be read. Its errors are usage errors.
+func (a *app) configure(fl *pflag.FlagSet, scope config.Scope) (*config.TOML, error) {
 	file, err := configFile(fl)
 	if err != nil {
-		return usageError{err}
+		return nil, usageError{err}
 	}
-	return a.load(fl, scope, file)
-}
-
-// load sets the settings in a scope. Its errors are usage errors.
-func (a *app) load(fl *pflag.FlagSet, scope config.Scope, file *config.TOML) error {
 	var wrong []error
 	config.Each(a.table().Load(config.Input{Scope: scope, Flags: fl, Environ: os.Environ(), File: file}), func(err error) {
 		wrong = append(wrong, usageError{err})
 	})
-	return errors.Join(wrong...)
+	return file, errors.Join(wrong...)
 }
 
 // configFile reads the file with settings: the named one, or the first that exists. If there

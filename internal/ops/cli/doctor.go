@@ -60,7 +60,7 @@ func (a *app) doctor(ctx context.Context) error {
 	defer closeNode()
 	found := doctor.Examine(ctx, subject)
 	if a.json {
-		err = printJSON(a.out, found)
+		err = a.printJSON(found)
 	} else {
 		err = writeFindings(a.out, found)
 	}

@@ -58,10 +58,7 @@ the file again when it changes. When all members accept both keys, delete the ol
 		if err != nil {
 			return err
 		}
-		if a.json {
-			return printJSON(a.out, s)
-		}
-		return a.printTable(show.Keys(s))
+		return a.print(s, a.tableLines(show.Keys(s)))
 	})
 	cmd.Flags().StringVar(&wait, "wait", "", "wait until all members accept the keys in a `file`, and no others")
 	return a.jsonFlag(cmd, "print JSON")

@@ -32,8 +32,6 @@ is safe to repeat a command.
   logmesh members transfer 4Cs222
   logmesh members target 5`,
 	}
-	parent(cmd, a.membersRemove(), a.membersPromote(), a.membersTransfer(), a.membersTarget())
-	unknown := cmd.RunE
 	a.request(cmd, func(ctx context.Context, c *api.Client, _ []string) error {
 		m, err := c.Members(ctx)
 		if err != nil {
@@ -41,20 +39,10 @@ is safe to repeat a command.
 		}
 		return a.showMembers(m)
 	})
-	list := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if len(args) > 0 {
-			return unknown(cmd, args)
-		}
-		return list(cmd, args)
-	}
-	return a.jsonFlag(cmd, "print JSON")
+	return a.jsonFlag(parent(cmd, a.membersRemove(), a.membersPromote(), a.membersTransfer(), a.membersTarget()), "print JSON")
 }
 
 func (a *app) showMembers(m logmesh.Membership) error {
-	if a.json {
-		return printJSON(a.out, m)
-	}
 	voters := 0
 	for _, member := range m.Members {
 		if member.Role == codec.RoleVoter {
@@ -62,7 +50,7 @@ func (a *app) showMembers(m logmesh.Membership) error {
 		}
 	}
 	remark := fmt.Sprintf("%d voters, %d wanted; as of index %s; * leads", voters, m.Target, show.Count(uint64(m.Index)))
-	return a.printTable(show.Members(m.Members), remark)
+	return a.print(m, a.tableLines(show.Members(m.Members), remark))
 }
 
 // changing completes a command that changes the member in its argument.
@@ -264,29 +252,27 @@ reach, with the reason.`,
 		if err != nil {
 			return err
 		}
-		if a.json {
-			return printJSON(a.out, api.Peers{Peers: peers, Unreachable: st.Unreachable})
-		}
-		return a.showPeers(peers, st.Unreachable)
+		return a.print(api.Peers{Peers: peers, Unreachable: st.Unreachable}, a.peerLines(peers, st.Unreachable))
 	})
 	return a.jsonFlag(cmd, "print JSON")
 }
 
-func (a *app) showPeers(peers []logmesh.PeerStatus, unreachable []logmesh.UnreachablePeer) error {
+// peerLines returns the table of the connected peers, and a line for each peer that is not reached.
+func (a *app) peerLines(peers []logmesh.PeerStatus, unreachable []logmesh.UnreachablePeer) []string {
 	bonded := 0
 	for _, p := range peers {
 		if p.Bonded {
 			bonded++
 		}
 	}
-	var missing []string
+	lines := []string{"nobody is connected"}
+	if len(peers) > 0 {
+		lines = a.tableLines(show.Peers(peers), fmt.Sprintf("%d connected, %d bonded", len(peers), bonded))
+	}
 	for _, u := range unreachable {
-		missing = append(missing, show.Clean(fmt.Sprintf("%s is not reached: %s", u.Peer.Short(), u.Reason)))
+		lines = append(lines, show.Clean(fmt.Sprintf("%s is not reached: %s", u.Peer.Short(), u.Reason)))
 	}
-	if len(peers) == 0 {
-		return a.printLines(append([]string{"nobody is connected"}, missing...))
-	}
-	return a.printTable(show.Peers(peers), append([]string{fmt.Sprintf("%d connected, %d bonded", len(peers), bonded)}, missing...)...)
+	return lines
 }
 
 func (a *app) verifyCommand() *cobra.Command {
@@ -307,7 +293,7 @@ a large state.`,
 			return noAnswer{err} // nothing was compared, for example because no other member is connected
 		}
 		if a.json {
-			if err := printJSON(a.out, r); err != nil {
+			if err := a.printJSON(r); err != nil {
 				return err
 			}
 		}

@@ -34,14 +34,11 @@ column has what this node itself did with them since it started.`,
 		if err != nil {
 			return err
 		}
-		if a.json {
-			return printJSON(a.out, m)
-		}
 		nodes := fmt.Sprintf("%s in the network", show.Plural(len(m.Nodes), "node"))
 		if len(m.Services) == 0 {
-			return a.printLines([]string{"no node offers a stream or function", nodes})
+			return a.print(m, []string{"no node offers a stream or function", nodes})
 		}
-		return a.printTable(show.Mesh(m.Services), nodes)
+		return a.print(m, a.tableLines(show.Mesh(m.Services), nodes))
 	})
 	return a.jsonFlag(cmd, "print the nodes, streams and functions as JSON")
 }

@@ -25,16 +25,24 @@ func (a *app) jsonFlag(cmd *cobra.Command, usage string) *cobra.Command {
 func (a *app) encode(v any) error { return json.NewEncoder(a.out).Encode(v) }
 
 // printJSON writes v for programs. openapi.json of package api describes each object.
-func printJSON(w io.Writer, v any) error {
-	e := json.NewEncoder(w)
+func (a *app) printJSON(v any) error {
+	e := json.NewEncoder(a.out)
 	e.SetIndent("", "  ")
 	return e.Encode(v)
 }
 
-// printTable writes a table and lines under it. It cuts the table to the width of a
+// print writes v if --json is set, or else the lines that show v to people.
+func (a *app) print(v any, lines []string) error {
+	if a.json {
+		return a.printJSON(v)
+	}
+	return a.printLines(lines)
+}
+
+// tableLines returns a table and the lines under it. It cuts the table to the width of a
 // terminal, but not for pipes and files.
-func (a *app) printTable(t *show.Table, under ...string) error {
-	return a.printLines(append(t.Lines(widthOf(a.out)), under...))
+func (a *app) tableLines(t *show.Table, under ...string) []string {
+	return append(t.Lines(widthOf(a.out)), under...)
 }
 
 func (a *app) printLines(lines []string) error {

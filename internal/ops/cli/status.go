@@ -145,7 +145,7 @@ func (a *app) status(ctx context.Context, write printer) error {
 	case err != nil:
 		return err
 	case a.json:
-		return printJSON(a.out, st)
+		return a.printJSON(st)
 	case write != nil:
 		return write(a.out, st)
 	}

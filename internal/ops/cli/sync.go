@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -46,10 +45,7 @@ change instead, the last with "finished" or "error".`,
 		if err != nil {
 			return err
 		}
-		if a.json {
-			return printJSON(a.out, s)
-		}
-		return a.printLines(a.syncScreen(s))
+		return a.print(s, a.syncScreen(s))
 	})
 	a.jsonFlag(cmd, "print JSON")
 	cmd.Flags().BoolVar(&follow, "watch", false, "follow a catch-up until it ends")
@@ -202,7 +198,7 @@ func (w *syncWatch) say(now time.Time, state string) {
 // `sync --json` has.
 func (w *syncWatch) line(y logmesh.SyncStatus) error {
 	y.Map = nil
-	return json.NewEncoder(w.app.out).Encode(y)
+	return w.app.encode(y)
 }
 
 // finish prints the summary of a session.

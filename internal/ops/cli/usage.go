@@ -141,11 +141,16 @@ func badFlag(wrong *pflag.InvalidValueError) error {
 	return config.Origin{Source: config.FromFlag, Name: "--" + wrong.GetFlag().Name}.Wrong(shown, why)
 }
 
-// parent adds sub-commands to a command that only has them, and an error for unknown ones.
+// parent adds sub-commands to a command, and an error for unknown ones. Without arguments the command
+// runs its own RunE, or shows its help if it has none.
 func parent(cmd *cobra.Command, subs ...*cobra.Command) *cobra.Command {
 	cmd.AddCommand(subs...)
 	cmd.Args = cobra.ArbitraryArgs
+	own := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 && own != nil {
+			return own(cmd, args)
+		}
 		if len(args) == 0 {
 			return cmd.Help()
 		}
