@@ -78,9 +78,7 @@ func sweepBackups(dir string) {
 		if !e.Type().IsRegular() || !unfinished.MatchString(e.Name()) || !isBackup(path) {
 			continue
 		}
-		lock := flock.New(path, flock.SetFlag(0))
-		free, err := lock.TryLock()
-		if errors.Join(err, lock.Close()) == nil && free {
+		if free, err := probeLock(path); err == nil && free {
 			_ = os.Remove(path) // the next backup tries again
 		}
 	}
@@ -163,12 +161,9 @@ func (a *app) restore(path string, cfg logmesh.RestoreConfig) error {
 		}
 	}
 	a.say("group %s goes on from index %s with this node alone; start it, and it prints the line with which others join:", b.Group, show.Count(uint64(b.Index)))
-	var flags []string
-	if !exists(filepath.Join(cfg.Data, keyFileName)) {
-		flags = []string{"--group-key", "FILE"}
-	}
-	a.say("  %s", commandLine("run", logmesh.RecoverConfig{Data: cfg.Data, Group: b.Group}, flags...))
-	if len(flags) > 0 {
+	line, needsKey := startLine(cfg.Data, b.Group)
+	a.say("  %s", line)
+	if needsKey {
 		a.say("FILE has the group key. If that is lost, `logmesh key new FILE` makes another.")
 	}
 	return nil
@@ -241,17 +236,25 @@ func (a *app) planRecovery(cfg logmesh.RecoverConfig) error {
 	a.say(`Nothing was changed. Recovering makes this node the only member and voter of group %s, as
 another log. Do it only if a majority of the voters is lost for good: writes that they acknowledged
 and that are not in this directory are lost, and whoever comes back is refused.`, r.Group)
-	a.say("  %s", commandLine("recover", cfg, "--"+knowFlag))
+	a.say("  %s", commandLine("recover", cfg.Data, cfg.Group, "--"+knowFlag))
 	return nil
 }
 
-// commandLine returns a command for the node of a recovery.
-func commandLine(command string, cfg logmesh.RecoverConfig, flags ...string) string {
-	line := []string{calledAs(), command, "--data", cfg.Data}
-	if cfg.Group != logmesh.DefaultGroup {
-		line = append(line, "--group", cfg.Group)
+// commandLine returns a command for the member of a group in a data directory.
+func commandLine(command, dir, group string, flags ...string) string {
+	line := []string{calledAs(), command, "--data", dir}
+	if group != logmesh.DefaultGroup {
+		line = append(line, "--group", group)
 	}
 	return shell.Line(append(line, flags...)...)
+}
+
+// startLine returns the command that starts such a member. needsKey reports that the directory has no group key.
+func startLine(dir, group string) (line string, needsKey bool) {
+	if exists(filepath.Join(dir, keyFileName)) {
+		return commandLine("run", dir, group), false
+	}
+	return commandLine("run", dir, group, "--group-key", "FILE"), true
 }
 
 func (a *app) recover(cfg logmesh.RecoverConfig) error {
@@ -264,11 +267,8 @@ func (a *app) recover(cfg logmesh.RecoverConfig) error {
 		return err
 	}
 	a.say("start it; it prints the line with which others join:")
-	var flags []string
-	if !exists(filepath.Join(cfg.Data, keyFileName)) {
-		flags = []string{"--group-key", "FILE"}
-	}
-	a.say("  %s", commandLine("run", cfg, flags...))
+	line, _ := startLine(cfg.Data, cfg.Group)
+	a.say("  %s", line)
 	a.say("Members from before move their data directories away, keep them, and join with empty ones.")
 	return nil
 }

@@ -140,30 +140,29 @@ func (a *app) troubles() error {
 	if p.node.Data == "" {
 		return err
 	}
-	return errors.Join(err, a.checkData(p), a.checkKeyFile(p))
+	return errors.Join(err, a.checkData(p.node.Data), a.checkKeyFile(p))
 }
 
 // checkData checks that the directory has a group or will get one, and that it is
 // writable.
-func (a *app) checkData(p plan) error {
-	dir := dataDir{path: p.node.Data}
-	if info, err := os.Stat(dir.path); err == nil && !info.IsDir() {
-		return fmt.Errorf("%s is not a directory", dir.path)
+func (a *app) checkData(dir string) error {
+	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
+		return fmt.Errorf("%s is not a directory", dir)
 	}
 	if a.noGroup(dir) {
-		return dir.nothingToRun()
+		return nothingToRun(dir)
 	}
-	return writable(dir.path)
+	return writable(dir)
 }
 
 // noGroup reports whether the directory neither has a group nor will get one.
-func (a *app) noGroup(dir dataDir) bool {
-	return len(a.flags.join) == 0 && !a.flags.member.Found && !a.flags.node.MDNS && !dir.holdsGroup()
+func (a *app) noGroup(dir string) bool {
+	return len(a.flags.join) == 0 && !a.flags.member.Found && !a.flags.node.MDNS && !holdsAnyGroup(dir)
 }
 
 // checkKeyFile checks the group key where it is known already.
 func (a *app) checkKeyFile(p plan) error {
-	if !exists(p.keyFile) && (p.makeKey || a.flags.groupKey == "" && a.noGroup(dataDir{path: p.node.Data})) {
+	if !exists(p.keyFile) && (p.makeKey || a.flags.groupKey == "" && a.noGroup(p.node.Data)) {
 		return nil // run makes it, or there is no group that needs one
 	}
 	p.makeKey = false

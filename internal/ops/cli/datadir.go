@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -10,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/gofrs/flock"
@@ -61,6 +59,13 @@ func openDir(path string) (*dataDir, error) {
 	return d, nil
 }
 
+// probeLock takes the lock of a file for an instant, and reports whether it was free.
+func probeLock(path string) (free bool, err error) {
+	lock := flock.New(path, flock.SetFlag(0)) // it is not made here
+	free, err = lock.TryLock()
+	return free, errors.Join(err, lock.Close())
+}
+
 func (d *dataDir) inUse() error {
 	who := "another process"
 	if f, err := api.ReadNodeFile(d.path); err == nil {
@@ -82,20 +87,20 @@ func (d *dataDir) unready() error {
 	return err
 }
 
-// holdsGroup reports whether the node took part in a group before.
-func (d *dataDir) holdsGroup() bool {
-	entries, err := os.ReadDir(filepath.Join(d.path, groupsDir))
+// holdsAnyGroup reports whether the node of a data directory took part in a group before.
+func holdsAnyGroup(dir string) bool {
+	entries, err := os.ReadDir(filepath.Join(dir, groupsDir))
 	return err == nil && len(entries) > 0
 }
 
 // nothingToRun returns the error for a start without a group. It names the flags
 // that help.
-func (d *dataDir) nothingToRun() error {
-	if err := datadir.Check(d.path); err != nil {
+func nothingToRun(dir string) error {
+	if err := datadir.Check(dir); err != nil {
 		return hinted(fmt.Errorf("the data directory: %w", err), "name another with --data DIR, or let this user read it")
 	}
-	run := shell.Line(calledAs(), "run", "--data", d.path)
-	return hinted(usagef("nothing to run in %s: it holds no group", d.path),
+	run := shell.Line(calledAs(), "run", "--data", dir)
+	return hinted(usagef("nothing to run in %s: it holds no group", dir),
 		"`%s --found` founds one, `%[1]s --group-key FILE --join TICKET` joins one", run)
 }
 
@@ -200,7 +205,7 @@ func holdsGroup(dir, group string) bool {
 func (p *plan) remember(roleSaid bool) error {
 	m, path := readMembership(p.node.Data), filepath.Join(p.node.Data, membershipFileName)
 	if known := p.node.Network != "" && p.group.Name != ""; m == (membership{}) && !known && exists(path) &&
-		(&dataDir{path: p.node.Data}).holdsGroup() && !holdsGroup(p.node.Data, cmp.Or(p.group.Name, logmesh.DefaultGroup)) {
+		holdsAnyGroup(p.node.Data) && !holdsGroup(p.node.Data, cmp.Or(p.group.Name, logmesh.DefaultGroup)) {
 		return hinted(usagef("%s is damaged: it has the names of the network and the group", path), "give them with --network and --group")
 	}
 	p.node.Network = cmp.Or(p.node.Network, m.Network, logmesh.DefaultNetwork)
@@ -224,10 +229,10 @@ func (p *plan) keep(ctx context.Context, group *logmesh.Group) {
 	}
 	err := membership{p.node.Network, p.group.Name, p.group.Role}.write(p.node.Data)
 	kept, _ := readKeyFile(p.keptKey())
-	if from := p.keyFile; err == nil && from != p.keptKey() && slices.EqualFunc(kept, p.kept, bytes.Equal) { // else an operator has changed it
+	if from := p.keyFile; err == nil && from != p.keptKey() && sameKeys(kept, p.kept) { // else an operator has changed it
 		keys, readErr := readKeyFile(from) // they may have changed since the start
 		if readErr != nil {
-			keys = slices.Concat([][]byte{p.group.Key}, p.group.MoreKeys)
+			keys = p.keys()
 		}
 		err = p.keepKeys(keys)
 	}

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/gofrs/flock"
 	"github.com/spf13/cobra"
 
 	"github.com/logmesh/logmesh/internal/engine/database"
@@ -118,7 +117,8 @@ func (a *app) subject(ctx context.Context) (s doctor.Subject, closeNode func(), 
 func look(s *doctor.Subject) {
 	s.KeyFile = filepath.Join(s.Data, keyFileName)
 	_, s.Key = readKeyFile(s.KeyFile)
-	s.Running = held(filepath.Join(s.Data, lockFileName))
+	free, err := probeLock(filepath.Join(s.Data, lockFileName))
+	s.Running = err == nil && !free
 	s.Listen = datadir.Listened(s.Data)
 	if dir, err := ledgerDir(s.Data, ""); err == nil && !s.Running {
 		if st, err := ledger.Stat(database.Unlocked(vfs.Default), dir); err == nil { // a node may start meanwhile
@@ -132,20 +132,6 @@ func look(s *doctor.Subject) {
 	case !errors.Is(err, fs.ErrNotExist):
 		s.Stale = true
 	}
-}
-
-// held reports whether a process holds the lock of a data directory. If the lock is
-// free, held takes it for an instant.
-func held(path string) bool {
-	lock := flock.New(path, flock.SetFlag(0)) // it is not made here
-	taken, err := lock.TryLock()
-	if err != nil {
-		return false
-	}
-	if taken {
-		_ = lock.Unlock()
-	}
-	return !taken
 }
 
 func (a *app) supportCommand() *cobra.Command {

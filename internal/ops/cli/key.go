@@ -177,6 +177,12 @@ func notKey(path, why string) error {
 	return hinted(fmt.Errorf("%s is not a group key: %s", path, why), "copy the file from a member, or make one with `logmesh key new FILE`")
 }
 
+// sameKeys reports whether two lists have the same keys in the same order.
+func sameKeys(a, b [][]byte) bool { return slices.EqualFunc(a, b, bytes.Equal) }
+
+// keys returns the group keys with which the node starts.
+func (p *plan) keys() [][]byte { return slices.Concat([][]byte{p.group.Key}, p.group.MoreKeys) }
+
 // keptKey returns the path of the group's key in the data directory.
 func (p *plan) keptKey() string { return filepath.Join(p.node.Data, keyFileName) }
 
@@ -185,9 +191,8 @@ func (p *plan) keptKey() string { return filepath.Join(p.node.Data, keyFileName)
 func (p *plan) checkKey(from string) error {
 	kept, err := readKeyFile(p.keptKey())
 	p.kept = kept
-	given := slices.Concat([][]byte{p.group.Key}, p.group.MoreKeys)
 	common := slices.ContainsFunc(kept, func(k []byte) bool {
-		return slices.ContainsFunc(given, func(g []byte) bool { return bytes.Equal(k, g) })
+		return slices.ContainsFunc(p.keys(), func(g []byte) bool { return bytes.Equal(k, g) })
 	})
 	if p.guest || errors.Is(err, fs.ErrNotExist) || common {
 		return nil
@@ -204,7 +209,7 @@ func (p *plan) keepKeys(keys [][]byte) error {
 	if !exists(p.keptKey()) {
 		return secret.WriteNewFile(p.keptKey(), keyLines(keys...))
 	}
-	if kept, err := readKeyFile(p.keptKey()); err != nil || slices.EqualFunc(kept, keys, bytes.Equal) {
+	if kept, err := readKeyFile(p.keptKey()); err != nil || sameKeys(kept, keys) {
 		return err
 	}
 	return datadir.Replace(p.keptKey(), keyLines(keys...))
@@ -220,7 +225,7 @@ func (p *plan) followKeys(ctx context.Context, group *logmesh.Group) {
 	if p.guest {
 		files = files[:1] // the directory has the key of another group
 	}
-	accepted := slices.Concat([][]byte{p.group.Key}, p.group.MoreKeys)
+	accepted := p.keys()
 	seen, warned := map[string][][]byte{}, map[string]string{}
 	for _, file := range files {
 		seen[file], _ = readKeyFile(file) // an error is found again below
@@ -233,8 +238,8 @@ func (p *plan) followKeys(ctx context.Context, group *logmesh.Group) {
 		}
 		for _, file := range files {
 			keys, err := readKeyFile(file)
-			if err == nil && !slices.EqualFunc(keys, seen[file], bytes.Equal) {
-				if !slices.EqualFunc(keys, accepted, bytes.Equal) {
+			if err == nil && !sameKeys(keys, seen[file]) {
+				if !sameKeys(keys, accepted) {
 					err = p.useKeys(group, keys, file)
 				}
 				if err == nil { // else it is tried again

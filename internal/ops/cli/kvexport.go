@@ -31,7 +31,7 @@ It stops at a key whose path in DIR has a link. It replaces existing files only 
 		Example: "  logmesh kv export ./copy && diff -r ./tree ./copy",
 		Args:    exactArgs("DIR"),
 	}, func(ctx context.Context, c *api.Client, args []string) error {
-		e := export{app: a, store: c, read: a.read(), overwrite: overwrite, made: map[string]bool{".": true}}
+		e := export{app: a, store: c, overwrite: overwrite, made: map[string]bool{".": true}}
 		return e.run(ctx, args[0])
 	})
 	a.readFlag(cmd)
@@ -43,7 +43,6 @@ It stops at a key whose path in DIR has a link. It replaces existing files only 
 type export struct {
 	app       *app
 	store     api.Store
-	read      api.Read
 	overwrite bool
 
 	root  *os.Root
@@ -66,7 +65,7 @@ func (e *export) run(ctx context.Context, dir string) error {
 	}
 	defer root.Close() //nolint:errcheck // each file was closed and checked
 	e.root = root
-	q := api.ScanQuery{Read: e.read}
+	q := api.ScanQuery{Read: e.app.read()}
 	if err := e.app.eachItem(ctx, e.store, q, e.write); err != nil {
 		return err
 	}
@@ -81,7 +80,7 @@ func (e *export) run(ctx context.Context, dir string) error {
 // checkKeys finds keys that cannot be files before anything is written.
 func (e *export) checkKeys(ctx context.Context) error {
 	files := map[string]bool{}
-	q := api.ScanQuery{KeysOnly: true, Read: e.read}
+	q := api.ScanQuery{KeysOnly: true, Read: e.app.read()}
 	return e.app.eachItem(ctx, e.store, q, func(item api.Item) error {
 		if err := checkFileKey(item.Key); err != nil {
 			return err

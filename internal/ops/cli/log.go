@@ -56,12 +56,12 @@ func ledgerDir(dir, group string) (string, error) {
 		return "", err
 	}
 	groups := filepath.Join(dir, groupsDir)
-	if _, err := os.Stat(groups); err != nil {
-		return dir, nil //nolint:nilerr // not a node's directory: a ledger's
+	if !exists(groups) {
+		return dir, nil // not a node's directory: a ledger's
 	}
 	group = groupName(group, dir)
 	dir = groupdir.Path(dir, group)
-	if _, err := os.Stat(dir); err != nil {
+	if !exists(dir) {
 		return "", hinted(fmt.Errorf("no group %q in %s", group, groups), "name another with --group")
 	}
 	return dir, nil

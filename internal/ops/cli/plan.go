@@ -86,8 +86,8 @@ func (p *plan) checkNames(t *config.Table) error {
 				"correct it there; if the other members have this very name, join with a ticket"))
 		}
 	}
-	m, dir := readMembership(p.node.Data), dataDir{path: p.node.Data}
-	check("network", p.flags.network, dir.holdsGroup() && (m.Network == "" || m.Network == p.flags.network))
+	m := readMembership(p.node.Data)
+	check("network", p.flags.network, holdsAnyGroup(p.node.Data) && (m.Network == "" || m.Network == p.flags.network))
 	check("group", p.flags.group, holdsGroup(p.node.Data, p.flags.group))
 	return errors.Join(wrong...)
 }
@@ -104,8 +104,8 @@ func (a *app) dataPath() (string, error) {
 func (p *plan) peers() error {
 	p.node.Network, p.group.Name = p.flags.network, p.flags.group
 	for _, join := range p.flags.join {
+		p.node.Peers = append(p.node.Peers, join)
 		if !logmesh.IsTicket(join) {
-			p.node.Peers = append(p.node.Peers, join)
 			continue
 		}
 		t, err := logmesh.ParseTicket(join)
@@ -115,7 +115,6 @@ func (p *plan) peers() error {
 		if err := p.ticket(t); err != nil {
 			return err
 		}
-		p.node.Peers = append(p.node.Peers, join)
 	}
 	return nil
 }

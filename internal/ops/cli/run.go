@@ -86,8 +86,8 @@ func (a *app) run(ctx context.Context, f runFlags) error {
 	var flush func()
 	p.node.Logger, p.recent, flush = a.startLog(f)
 	defer flush()
-	if d := (dataDir{path: p.node.Data}); a.noGroup(d) {
-		return d.nothingToRun()
+	if a.noGroup(p.node.Data) {
+		return nothingToRun(p.node.Data)
 	}
 	dir, err := openDir(p.node.Data)
 	if err != nil {
@@ -97,7 +97,7 @@ func (a *app) run(ctx context.Context, f runFlags) error {
 	if err := p.loadKey(); err != nil {
 		return err
 	}
-	err = a.serve(ctx, dir, p)
+	err = a.serve(ctx, p)
 	if err != nil && p.madeKey && !holdsGroup(p.node.Data, p.group.Name) {
 		_ = os.Remove(p.keyFile) // no group has it, and it would keep this node out of another one
 	}
@@ -109,7 +109,7 @@ func (a *app) run(ctx context.Context, f runFlags) error {
 const maxRepairs = 3
 
 // serve runs the node of a plan until ctx ends or the group stops.
-func (a *app) serve(ctx context.Context, dir *dataDir, p plan) (err error) {
+func (a *app) serve(ctx context.Context, p plan) (err error) {
 	l, err := a.listenAPI(p)
 	if err != nil {
 		return err
@@ -134,7 +134,7 @@ func (a *app) serve(ctx context.Context, dir *dataDir, p plan) (err error) {
 	p.notify = newNotifier()
 	defer p.notify.stopping()
 	addr := apiAddress(l)
-	ready := func(g *logmesh.Group) error { return a.announce(dir, p, node, g, addr) }
+	ready := func(g *logmesh.Group) error { return a.announce(p, node, g, addr) }
 	var stopped error // the group has removed this node
 	for repairs := 0; ; {
 		err := a.takePart(ctx, p, node, l, ready)
@@ -273,13 +273,13 @@ func (a *app) listenAPI(p plan) (net.Listener, error) {
 const shownAddrs = 4
 
 // announce writes node.json and prints the banner.
-func (a *app) announce(dir *dataDir, p plan, node *logmesh.Node, group *logmesh.Group, apiAddr string) error {
+func (a *app) announce(p plan, node *logmesh.Node, group *logmesh.Group, apiAddr string) error {
 	t := logmesh.Ticket{Network: p.node.Network, Group: p.group.Name, Peers: node.Addrs()}
 	file := api.NodeFile{
 		ID: string(node.ID()), Network: t.Network, Group: t.Group, Addrs: node.Addrs(),
 		API: apiAddr, Instance: p.instance, Token: p.tokenFile, PID: os.Getpid(), Ticket: t.String(),
 	}
-	if err := writeNodeFile(dir.path, file); err != nil {
+	if err := writeNodeFile(p.node.Data, file); err != nil {
 		return err
 	}
 	key := cmp.Or(p.keyFile, p.keptKey())
@@ -295,11 +295,11 @@ func (a *app) announce(dir *dataDir, p plan, node *logmesh.Node, group *logmesh.
 		line("  %-9s  and %d more: `logmesh status --json` lists all", "", more)
 	}
 	line("  API        %s", shownAPI(apiAddr))
-	line("  data       %s", dir.path)
+	line("  data       %s", p.node.Data)
 	if group.Status().Restricted || p.invited {
 		line("  the group is restricted: `logmesh ticket --right read` invites nodes")
 	} else {
-		line("  join with  %s", shell.Line(calledAs(), "run", "--data", nextTo(dir.path), "--group-key", key, "--join", t.String()))
+		line("  join with  %s", shell.Line(calledAs(), "run", "--data", nextTo(p.node.Data), "--group-key", key, "--join", t.String()))
 	}
 	a.say("%s", strings.Join(lines, "\n")) // in one write, so that no log record comes between them
 	return nil

@@ -91,7 +91,7 @@ func templatePrinter(format string) (printer, error) {
 	t, err := template.New("format").Funcs(template.FuncMap{
 		"MB":      templateMB,
 		"seconds": func(d time.Duration) string { return fmt.Sprintf("%.1f", d.Seconds()) },
-		"share":   templateShare,
+		"share":   show.Share,
 		"json": func(v any) (string, error) {
 			b, err := json.Marshal(v)
 			return string(b), err
@@ -128,8 +128,6 @@ func templateMB(n any) (string, error) {
 	}
 	return "", fmt.Errorf("MB takes a number of bytes, not %T", n)
 }
-
-func templateShare(part, whole uint64) string { return show.Share(part, whole) }
 
 // status prints the status of a node. If the format is for people, an unhealthy node is an error.
 func (a *app) status(ctx context.Context, write printer) error {
@@ -179,7 +177,7 @@ func screen(st logmesh.Status) string {
 	for i, line := range show.Wrap(phase(st), screenColumns-10, 2) {
 		add([]string{"phase", ""}[i], "%s", line)
 	}
-	add("leader", "%s  term %d", leader(st), st.Term)
+	add("leader", "%s  term %d", cmp.Or(string(st.Leader), "none known"), st.Term)
 	if len(st.Reach) > 0 {
 		add("address", "%s", ownAddress(st.Reach))
 	}
@@ -208,13 +206,6 @@ func phase(st logmesh.Status) string {
 		return string(st.Phase) + ", but " + why
 	}
 	return why
-}
-
-func leader(st logmesh.Status) string {
-	if st.Leader == "" {
-		return "none known"
-	}
-	return string(st.Leader)
 }
 
 // ownAddress returns the best address at which others have reached the node, or

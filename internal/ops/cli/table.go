@@ -63,7 +63,7 @@ func (a *app) tableScan() *cobra.Command {
 		if limit < 0 {
 			return usagef("--limit %d: it must be 0 (all) or more", limit)
 		}
-		table, err := a.findTable(ctx, c, args[0], a.read())
+		table, err := a.findTable(ctx, c, args[0])
 		if err != nil {
 			return err
 		}
@@ -97,7 +97,7 @@ func (a *app) tableGet() *cobra.Command {
 		Example:     "  logmesh table get bank.accounts ada",
 		Args:        exactArgs("TABLE", "KEY"),
 	}, func(ctx context.Context, c *api.Client, args []string) error {
-		table, err := a.findTable(ctx, c, args[0], a.read())
+		table, err := a.findTable(ctx, c, args[0])
 		if err != nil {
 			return err
 		}
@@ -115,10 +115,10 @@ func (a *app) tableGet() *cobra.Command {
 }
 
 // findTable finds a table by its text.
-func (a *app) findTable(ctx context.Context, c *api.Client, text string, read api.Read) (tables.Table, error) {
+func (a *app) findTable(ctx context.Context, c *api.Client, text string) (tables.Table, error) {
 	ctx, cancel := a.limit(ctx)
 	defer cancel()
-	all, err := c.Tables(ctx, read)
+	all, err := c.Tables(ctx, a.read())
 	if err != nil {
 		return tables.Table{}, err
 	}

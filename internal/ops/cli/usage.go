@@ -227,7 +227,7 @@ func comeBack(dir string) string {
 
 // recovery explains how to recover the group from this log if no other member is left.
 func (p plan) recovery() string {
-	return fmt.Sprintf("if no other member is left: %s", commandLine("recover", logmesh.RecoverConfig{Data: p.node.Data, Group: p.group.Name}))
+	return fmt.Sprintf("if no other member is left: %s", commandLine("recover", p.node.Data, p.group.Name))
 }
 
 // takesText marks a command whose arguments are free text, such as keys and values.
