@@ -62,7 +62,7 @@ func (a *app) backup(ctx context.Context, c *api.Client, path string) error {
 	if err := errors.Join(os.Rename(f.Name(), path), database.SyncDir(nil, filepath.Dir(path))); err != nil {
 		return err
 	}
-	a.say("group %s up to index %s is in %s: %s, read again without an error", b.Group, show.Count(uint64(b.Index)), path, show.Size(size))
+	a.say("group %s up to index %s is in %s: %s, read again without an error", b.Group, show.Count(b.Index), path, show.Size(size))
 	return nil
 }
 
@@ -160,7 +160,7 @@ func (a *app) restore(path string, cfg logmesh.RestoreConfig) error {
 			return err
 		}
 	}
-	a.say("group %s goes on from index %s with this node alone; start it, and it prints the line with which others join:", b.Group, show.Count(uint64(b.Index)))
+	a.say("group %s goes on from index %s with this node alone; start it, and it prints the line with which others join:", b.Group, show.Count(b.Index))
 	line, needsKey := startLine(cfg.Data, b.Group)
 	a.say("  %s", line)
 	if needsKey {

@@ -110,8 +110,7 @@ func writable(dir string) error {
 		dir = filepath.Dir(dir)
 	}
 	f, err := os.CreateTemp(dir, ".logmesh-check-*")
-	var why *fs.PathError // names the file that was tried
-	if errors.As(err, &why) {
+	if why, ok := errors.AsType[*fs.PathError](err); ok { // it names the file that was tried
 		err = fmt.Errorf("%s: %w", dir, why.Err)
 	}
 	if err != nil {

@@ -90,7 +90,7 @@ func state(st logmesh.Status) (state, progress string) {
 	case st.Phase == logmesh.PhaseCatchingUp && st.Sync != nil:
 		return "catching up", syncLine(*st.Sync)
 	case st.Phase == logmesh.PhaseReplaying && st.Replay != nil:
-		return "replaying its own log", fmt.Sprintf("%s of %s entries, %s", show.Count(uint64(st.Replay.Index)), show.Count(uint64(st.Replay.Of)), show.Left(st.Replay.Left))
+		return "replaying its own log", fmt.Sprintf("%s of %s entries, %s", show.Count(st.Replay.Index), show.Count(st.Replay.Of), show.Left(st.Replay.Left))
 	}
 	if why := api.NotReady(st); why != "" {
 		if i := slices.IndexFunc(st.Alerts, func(a logmesh.Alert) bool { return a.ID == status.AlertLogEnded }); i >= 0 {

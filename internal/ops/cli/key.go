@@ -21,6 +21,7 @@ import (
 	"github.com/logmesh/logmesh/internal/engine/text"
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/cli/show"
+	"github.com/logmesh/logmesh/internal/ops/cli/watch"
 	"github.com/logmesh/logmesh/internal/ops/secret"
 	"github.com/logmesh/logmesh/internal/ops/shell"
 )
@@ -96,10 +97,8 @@ func (a *app) keysOfMembers(ctx context.Context, c *api.Client, file string) (lo
 			a.say("waiting for %s", list)
 			lastList = list
 		}
-		select {
-		case <-ctx.Done():
+		if !watch.Wait(ctx, time.Second) {
 			return s, ctx.Err()
-		case <-time.After(time.Second):
 		}
 	}
 }
@@ -230,12 +229,7 @@ func (p *plan) followKeys(ctx context.Context, group *logmesh.Group) {
 	for _, file := range files {
 		seen[file], _ = readKeyFile(file) // an error is found again below
 	}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(keysEvery):
-		}
+	for watch.Wait(ctx, keysEvery) {
 		for _, file := range files {
 			keys, err := readKeyFile(file)
 			if err == nil && !sameKeys(keys, seen[file]) {

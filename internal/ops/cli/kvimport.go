@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/cli/show"
+	"github.com/logmesh/logmesh/internal/ops/cli/watch"
 )
 
 // totals are those of an import or an export.
@@ -114,10 +116,7 @@ func (a *app) importAll(ctx context.Context, from string) (sum importSummary, er
 		}
 		return nil
 	})
-	err = p.wait()
-	if err == nil { // otherwise the reader's error only says that the pipeline ended
-		err = readErr
-	}
+	err = cmp.Or(p.wait(), readErr) // if the pipeline has failed, the reader's error only says that it ended
 	shown.clear()
 	took := time.Since(began)
 	sum.Keys, sum.Bytes, sum.Seconds = p.keys.Load(), p.sent.Load(), took.Seconds()
@@ -376,12 +375,7 @@ func (p *pipeline) write(items []api.Item) error {
 	defer cancel()
 	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
 		_, err := p.store.PutAll(ctx, items)
-		if err == nil || !repeatable(err) {
-			return err
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if err == nil || !repeatable(err) || !watch.Wait(ctx, pause) {
 			return err
 		}
 	}

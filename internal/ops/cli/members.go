@@ -49,7 +49,7 @@ func (a *app) showMembers(m logmesh.Membership) error {
 			voters++
 		}
 	}
-	remark := fmt.Sprintf("%d voters, %d wanted; as of index %s; * leads", voters, m.Target, show.Count(uint64(m.Index)))
+	remark := fmt.Sprintf("%d voters, %d wanted; as of index %s; * leads", voters, m.Target, show.Count(m.Index))
 	return a.print(m, a.tableLines(show.Members(m.Members), remark))
 }
 
@@ -77,8 +77,8 @@ func (a *app) changing(cmd *cobra.Command, do func(context.Context, *api.Client,
 // find returns the member with a name. An error lists the possible members.
 func find(all logmesh.Membership, name string) (logmesh.MemberStatus, error) {
 	m, err := all.Find(name)
-	var unknown *logmesh.UnknownMemberError
-	if !errors.As(err, &unknown) {
+	unknown, ok := errors.AsType[*logmesh.UnknownMemberError](err)
+	if !ok {
 		return m, err
 	}
 	who := make([]string, len(unknown.Candidates))
@@ -310,7 +310,7 @@ a large state.`,
 			return hinted(errors.New("the members have different states"), "`logmesh status` says how to replace that of a member")
 		}
 		if !a.json {
-			_, err = fmt.Fprintf(a.out, "%d members have the same state at index %s\n", len(r.Members), show.Count(uint64(r.Index)))
+			_, err = fmt.Fprintf(a.out, "%d members have the same state at index %s\n", len(r.Members), show.Count(r.Index))
 		}
 		return err
 	})

@@ -105,12 +105,10 @@ func (p *parser) wrong(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = errors.New("the last record is incomplete")
 	}
-	var bad *text.Error
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*text.Error](err); ok {
 		return fmt.Errorf("%s, %w", p.name, bad)
 	}
-	var syntax *json.SyntaxError
-	if errors.As(err, &syntax) {
+	if _, ok := errors.AsType[*json.SyntaxError](err); ok {
 		err = notRecord(err)
 	}
 	unread, _ := io.ReadAll(p.json.Buffered()) // from memory
@@ -262,8 +260,7 @@ func (r *fields) read(name string, from *json.Decoder) (err error) {
 	default:
 		return notRecord(fmt.Sprintf("unknown field %q", name))
 	}
-	var syntax *json.SyntaxError
-	if err == nil || errors.As(err, &syntax) {
+	if _, syntax := errors.AsType[*json.SyntaxError](err); err == nil || syntax {
 		return err
 	}
 	return fmt.Errorf("the field %q: %w", name, err)

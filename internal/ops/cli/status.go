@@ -181,11 +181,11 @@ func screen(st logmesh.Status) string {
 	if len(st.Reach) > 0 {
 		add("address", "%s", ownAddress(st.Reach))
 	}
-	add("committed", "%s  applied %s  last %s  commits %s", show.Count(uint64(st.Committed)), show.Count(uint64(st.Applied)),
-		show.Count(uint64(st.Last)), show.Speed(st.CommitPerSec))
-	add("digest", "%s at index %s", shortHash(st.Digest), show.Count(uint64(st.Applied)))
+	add("committed", "%s  applied %s  last %s  commits %s", show.Count(st.Committed), show.Count(st.Applied),
+		show.Count(st.Last), show.Speed(st.CommitPerSec))
+	add("digest", "%s at index %s", shortHash(st.Digest), show.Count(st.Applied))
 	if st.BlockEnd > 0 {
-		add("", "%s at block end %s", shortHash(st.BlockDigest), show.Count(uint64(st.BlockEnd)))
+		add("", "%s at block end %s", shortHash(st.BlockDigest), show.Count(st.BlockEnd))
 	}
 	add("stored", "%s", show.Stored(st))
 	lines = append(lines, alertLines(st)...)
@@ -260,7 +260,7 @@ func alertLines(st logmesh.Status) (lines []string) {
 // syncLines returns the progress of a start or a catch-up.
 func syncLines(st logmesh.Status) (lines []string) {
 	if r := st.Replay; r != nil {
-		lines = append(lines, cut(fmt.Sprintf("replay    %s of %s entries (%s)  %s  %s", show.Count(uint64(r.Index)), show.Count(uint64(r.Of)),
+		lines = append(lines, cut(fmt.Sprintf("replay    %s of %s entries (%s)  %s  %s", show.Count(r.Index), show.Count(r.Of),
 			show.Share(uint64(r.Index), uint64(r.Of)), show.Speed(r.PerSec), show.Left(r.Left))))
 	}
 	if s := st.Sync; s != nil && s.Needed > 0 {

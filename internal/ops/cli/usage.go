@@ -56,12 +56,9 @@ func (e unhealthy) Unwrap() error { return e.error }
 
 // unanswered reports whether err means that the group gave no answer.
 func unanswered(err error) bool {
-	var failed *api.Error
-	if errors.As(err, new(noAnswer)) || !errors.As(err, &failed) {
-		return errors.As(err, new(noAnswer))
-	}
 	answers := []api.Code{api.CodeDenied, api.CodeRefused, api.CodePrecondition, api.CodeRejected, api.CodeTooLarge, api.CodeBadRequest}
-	return !slices.Contains(answers, failed.Code)
+	failed, ok := errors.AsType[*api.Error](err)
+	return errors.As(err, new(noAnswer)) || ok && !slices.Contains(answers, failed.Code)
 }
 
 // report prints err and returns the exit status.
@@ -89,12 +86,9 @@ func (a *app) explainOne(err error) {
 		return
 	}
 	a.say("logmesh: %v", err)
-	var hint hintedError
-	var failed *api.Error
-	switch {
-	case errors.As(err, &hint):
+	if hint, ok := errors.AsType[hintedError](err); ok {
 		a.say("  %s", hint.hint)
-	case errors.As(err, &failed) && failed.Hint != "":
+	} else if failed, ok := errors.AsType[*api.Error](err); ok && failed.Hint != "" {
 		a.say("  %s", failed.Hint)
 	}
 }
@@ -102,16 +96,14 @@ func (a *app) explainOne(err error) {
 // flagError explains the values of a flag, or suggests the nearest flag for an
 // unknown one.
 func flagError(cmd *cobra.Command, err error) error {
-	var wrong *pflag.InvalidValueError
-	if errors.As(err, &wrong) {
+	if wrong, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		return usageError{badFlag(wrong)}
 	}
 	if args := cmd.Flags().Args(); len(args) > 0 && cmd.HasSubCommands() {
 		return cmd.RunE(cmd, args) // the unknown command comes first, and its flags do not matter
 	}
-	var unknown *pflag.NotExistError
 	hint := fmt.Sprintf("see `%s --help`", cmd.CommandPath())
-	if errors.As(err, &unknown) {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		var names []string
 		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
 		if name := config.Nearest(unknown.GetSpecifiedName(), names); name != "" {

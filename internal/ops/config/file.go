@@ -42,8 +42,7 @@ func ReadFile(path string) (*TOML, error) {
 		return nil, err
 	}
 	data, err = text.Decode(data)
-	var bad *text.Error
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*text.Error](err); ok {
 		return nil, fmt.Errorf("%s:%d: %s", abs, bad.Line, bad.Why)
 	}
 	return parseFile(abs, data)
@@ -52,8 +51,7 @@ func ReadFile(path string) (*TOML, error) {
 func parseFile(path string, data []byte) (*TOML, error) {
 	values := map[string]any{}
 	err := toml.Unmarshal(data, &values)
-	var wrong *toml.DecodeError
-	if errors.As(err, &wrong) {
+	if wrong, ok := errors.AsType[*toml.DecodeError](err); ok {
 		line, _ := wrong.Position()
 		return nil, fmt.Errorf("%s:%d: %w%s", path, line, err, correction(data, line, err.Error()))
 	}

@@ -65,8 +65,7 @@ func (p placed) Unwrap() error { return p.error }
 
 // lineOf returns the line of an error. Errors without a file come last.
 func lineOf(err error) int {
-	var p placed
-	if errors.As(err, &p) && p.line > 0 {
+	if p, ok := errors.AsType[placed](err); ok && p.line > 0 {
 		return p.line
 	}
 	return math.MaxInt

@@ -184,7 +184,7 @@ func loopback(addr string) bool {
 func short(peers []codec.PeerID) string {
 	names := make([]string, len(peers))
 	for i, p := range peers {
-		names[i] = "…" + string(p[max(0, len(p)-6):])
+		names[i] = "…" + p.Short()
 	}
 	slices.Sort(names)
 	return strings.Join(names, ", ")

@@ -21,7 +21,7 @@ func Access(a logmesh.Access) *Table {
 		t.Add("removed", r.Peer.Short(), r.Right.String(), moment(r.Until), r.Invitation, "", "may return")
 	}
 	for _, i := range a.Invitations {
-		of := Count(uint64(max(i.Nodes, 0))) //nolint:gosec // it is positive
+		of := Count(max(i.Nodes, 0))
 		if i.Nodes == logmesh.AnyNodes {
 			of = "any"
 		}

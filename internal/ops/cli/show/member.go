@@ -89,7 +89,7 @@ func Applied(m logmesh.MemberStatus) string {
 	if m.Trails < 0 {
 		return Unknown
 	}
-	return Count(uint64(m.Applied))
+	return Count(m.Applied)
 }
 
 // entryRate returns how fast a member's machine applied entries recently. A node does
@@ -151,7 +151,7 @@ func bond(p logmesh.PeerStatus) string {
 func Mesh(services []status.MeshService) *Table {
 	t := &Table{Columns: []Column{{Head: "KIND"}, {Head: "NAME"}, {Head: "GROUP", Drop: 1}, {Head: "NODES", Right: true}, {Head: "THIS NODE", Drop: 2}}}
 	for _, s := range services {
-		t.Add(s.Kind, s.Name, s.Group, Count(uint64(len(s.Peers))), use(s.MeshCounts))
+		t.Add(s.Kind, s.Name, s.Group, Count(len(s.Peers)), use(s.MeshCounts))
 	}
 	return t
 }
@@ -180,5 +180,5 @@ func Plural(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
 	}
-	return fmt.Sprintf("%s %s", Count(uint64(max(n, 0))), noun) //nolint:gosec // it is positive
+	return fmt.Sprintf("%s %s", Count(max(n, 0)), noun)
 }

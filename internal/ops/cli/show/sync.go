@@ -238,7 +238,7 @@ func ASCII() bool {
 func Stored(st logmesh.Status) string {
 	log := Count(st.Blocks) + " blocks"
 	if st.Begin > 0 {
-		log = "log from index " + Count(uint64(st.Begin+1)) + " on"
+		log = "log from index " + Count(st.Begin+1) + " on"
 	}
 	log += ", " + Size(st.DiskBytes) + " on disk"
 	if st.StateBytes > 0 {

@@ -43,7 +43,7 @@ func (c canvas) progressPanel() panel {
 	return panel{least: 1, gap: true, draw: func(int) []string {
 		return []string{c.parts(
 			c.paint(strong, "REPLAY"), show.Bar(uint64(r.Index), uint64(r.Of), 20, c.ASCII)+" "+show.Share(uint64(r.Index), uint64(r.Of)),
-			show.Count(uint64(r.Index))+" of "+show.Count(uint64(r.Of))+" entries", show.Speed(r.PerSec), show.Left(r.Left),
+			show.Count(r.Index)+" of "+show.Count(r.Of)+" entries", show.Speed(r.PerSec), show.Left(r.Left),
 		)}
 	}}
 }

@@ -149,7 +149,7 @@ func (c canvas) nodeLine() string {
 
 func (c canvas) logLine() string {
 	st := c.Picture.Status
-	applied := "applied " + show.Count(uint64(st.Applied))
+	applied := "applied " + show.Count(st.Applied)
 	if behind := int64(st.Committed) - int64(st.Applied); behind > 0 {
 		applied += " (" + show.Count(behind) + " behind)"
 	}
@@ -157,7 +157,7 @@ func (c canvas) logLine() string {
 	if curve := c.curve(c.Commits, max(c.width-70, 10)); curve != "" {
 		commits += " " + c.paint(faint, curve)
 	}
-	return c.parts("committed "+show.Count(uint64(st.Committed)), applied, commits,
+	return c.parts("committed "+show.Count(st.Committed), applied, commits,
 		show.Count(st.Blocks)+" blocks", show.Size(st.DiskBytes+st.StateBytes))
 }
 

@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync"
 	"time"
 
 	tea "charm.land/bubbletea/v2"
@@ -42,14 +43,11 @@ func Run(ctx context.Context, c *api.Client, in io.Reader, out *os.File) error {
 	}
 	m.ask = func() tea.Msg { return askSessions(ctx, c) }
 	program := tea.NewProgram(m, tea.WithContext(ctx), tea.WithInput(in), tea.WithOutput(out), tea.WithColorProfile(profile), tea.WithFPS(20))
-	fed := make(chan struct{})
-	go func() {
-		defer close(fed)
-		watch.Usual.Feed(ctx, c, func(msg any) { program.Send(msg) })
-	}()
+	var feed sync.WaitGroup
+	feed.Go(func() { watch.Usual.Feed(ctx, c, func(msg any) { program.Send(msg) }) })
 	_, err := program.Run()
 	cancel()
-	<-fed
+	feed.Wait()
 	if errors.Is(err, tea.ErrInterrupted) || errors.Is(err, tea.ErrProgramKilled) && !errors.Is(err, tea.ErrProgramPanic) {
 		return nil // the user has quit
 	}

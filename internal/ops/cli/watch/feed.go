@@ -62,10 +62,8 @@ func (p Pace) Feed(ctx context.Context, c *api.Client, tell func(any)) {
 
 // Wait reports whether d passed before ctx ended.
 func Wait(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 		return true
 	case <-ctx.Done():
 		return false
@@ -105,15 +103,12 @@ func (p Pace) watch(ctx context.Context, c *api.Client, tell func(any)) (seen bo
 // error. It returns an error if there is no answer.
 func (p Pace) guard(ctx context.Context, c *api.Client, alive <-chan struct{}, tell func(any)) error {
 	for {
-		timer := time.NewTimer(p.Quiet)
 		select {
 		case <-alive:
-			timer.Stop()
 			continue
 		case <-ctx.Done():
-			timer.Stop()
 			return nil
-		case <-timer.C:
+		case <-time.After(p.Quiet):
 		}
 		asking, cancel := context.WithTimeout(ctx, p.Patience)
 		_, err := c.Status(asking)
