@@ -128,9 +128,9 @@ func (p *painter) paint(lines ...string) {
 	p.lines = len(lines)
 }
 
-// clear removes the lines.
+// clear removes the lines. p may be nil.
 func (p *painter) clear() {
-	if p.lines > 0 {
+	if p != nil && p.lines > 0 {
 		p.paint()
 	}
 }

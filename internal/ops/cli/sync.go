@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,7 +58,7 @@ func (a *app) syncScreen(s api.Syncs) []string {
 		return append([]string{
 			fmt.Sprintf("catch-up %s since %s", show.SessionID(*y), y.Started.Local().Format(show.Stamp)),
 			"  " + syncLine(*y),
-			"  " + strings.Join(append([]string{"bounded by: " + cmp.Or(show.Clean(y.Waiting), show.None)}, show.Remarks(*y)...), "  "),
+			"  " + strings.Join(show.Limits(*y), "  "),
 		}, givers(*y, width)...)
 	}
 	if len(s.Last) == 0 {
@@ -203,9 +202,7 @@ func (w *syncWatch) line(y logmesh.SyncStatus) error {
 
 // finish prints the summary of a session.
 func (w *syncWatch) finish(y logmesh.SyncStatus) error {
-	if w.bars != nil {
-		w.bars.clear()
-	}
+	w.bars.clear()
 	var err error
 	if w.app.json {
 		err = w.line(y)
@@ -220,9 +217,7 @@ func (w *syncWatch) finish(y logmesh.SyncStatus) error {
 
 // notNeeded ends the watch of a node that is online already.
 func (w *syncWatch) notNeeded(last *logmesh.SyncStatus) error {
-	if w.bars != nil {
-		w.bars.clear()
-	}
+	w.bars.clear()
 	w.app.say("the node is online: nothing to catch up with")
 	if last == nil || last.Needed == 0 {
 		return nil

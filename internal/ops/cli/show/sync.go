@@ -31,7 +31,7 @@ func Givers(y logmesh.SyncStatus) *Table {
 	total := given(y)
 	for i, p := range y.Peers {
 		t.Add(Giver(p), p.State, Count(p.Blocks), Size(p.Bytes), Share(p.Bytes, total),
-			Rate(p.PerSec), RTT(p.RTT), owes(y, i), Count(p.Rests), p.Error)
+			Rate(p.PerSec), RTT(p.RTT), timeLeft(y, i), Count(p.Rests), p.Error)
 	}
 	return t
 }
@@ -69,20 +69,11 @@ func given(y logmesh.SyncStatus) (total uint64) {
 	return total
 }
 
-// owes returns how long a peer needs for its requested blocks.
-func owes(y logmesh.SyncStatus, giver int) string {
-	d := left(y, giver)
-	if d < 0 {
-		return None
-	}
-	return Took(d)
-}
-
-// left returns that time, or -1 if it is unknown. It uses the block map, the mean size
-// of the blocks, and the peer's rate.
-func left(y logmesh.SyncStatus, giver int) time.Duration {
+// timeLeft returns how long a peer needs for its requested blocks, or None if that is unknown. It uses
+// the block map, the mean size of the blocks, and the peer's rate.
+func timeLeft(y logmesh.SyncStatus, giver int) string {
 	if y.Map == nil || y.Done == 0 || y.Peers[giver].PerSec <= 0 || Ended(y) {
-		return -1
+		return None
 	}
 	leased := uint64(0)
 	for i, g := range y.Map.Givers {
@@ -91,7 +82,11 @@ func left(y logmesh.SyncStatus, giver int) time.Duration {
 		}
 	}
 	seconds := float64(leased) * float64(y.Bytes) / float64(y.Done) / y.Peers[giver].PerSec
-	return time.Duration(seconds * float64(time.Second))
+	d := time.Duration(seconds * float64(time.Second))
+	if d < 0 { // it has overflowed
+		return None
+	}
+	return Took(d)
 }
 
 // Ended reports whether a session has succeeded or failed.
@@ -127,6 +122,11 @@ func unit(y logmesh.SyncStatus) string {
 func Summary(y logmesh.SyncStatus) []string {
 	parts := []string{Outcome(y), Count(y.Done) + unit(y), Size(y.Bytes), "in " + Took(y.Elapsed), Rate(y.PerSec)}
 	return append(parts, Remarks(y)...)
+}
+
+// Limits returns the parts of a line about a running session: what bounds it, and the remarks.
+func Limits(y logmesh.SyncStatus) []string {
+	return append([]string{"bounded by: " + cmp.Or(Clean(y.Waiting), None)}, Remarks(y)...)
 }
 
 // Remarks returns remarks about a session: the leader's part, and duplicate blocks.

@@ -3,6 +3,7 @@ package top
 import (
 	"fmt"
 	"image/color"
+	"slices"
 	"strings"
 
 	"charm.land/lipgloss/v2"
@@ -90,11 +91,8 @@ func (l Look) curve(values []float64, width int) string {
 		return ""
 	}
 	values = values[max(0, len(values)-width):]
-	top := 0.0
-	for _, v := range values {
-		top = max(top, v)
-	}
-	if top == 0 {
+	top := slices.Max(values)
+	if top <= 0 {
 		return ""
 	}
 	steps := []rune("▁▂▃▄▅▆▇█")
@@ -158,11 +156,8 @@ func merge(m *logmesh.BlockMap, from, to int) cell {
 // strip draws a block map in at most rows lines of width columns. Each pair of lines
 // has the states, and the letters of the peers below them.
 func (l Look) strip(m *logmesh.BlockMap, width, rows int, look int) []string {
-	cells := cellsOf(m, width*max(rows/2, 1))
 	var lines []string
-	for len(cells) > 0 {
-		row := cells[:min(width, len(cells))]
-		cells = cells[len(row):]
+	for row := range slices.Chunk(cellsOf(m, width*max(rows/2, 1)), width) {
 		lines = append(lines, l.stateRow(row), l.giverRow(row, look))
 	}
 	return lines

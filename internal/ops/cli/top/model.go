@@ -61,9 +61,9 @@ func (m model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		m.here()
 	case watch.Away:
 		m.scene.Away = &Away{For: m.now().Sub(m.answered), Why: msg.Why.Error()}
-	case sessionsMsg:
+	case Sessions:
 		msg.Chosen = min(m.scene.Syncs.Chosen, max(len(msg.All)-1, 0))
-		m.scene.Syncs = msg.Sessions
+		m.scene.Syncs = msg
 	case tickMsg:
 		return m, m.ticked()
 	}
@@ -164,19 +164,17 @@ func (m *model) choose(step int) {
 	m.scene.Chosen = all[(at+step+len(all))%len(all)]
 }
 
-// sessionsMsg has the requested sync sessions.
-type sessionsMsg struct{ Sessions }
-
-func askSessions(ctx context.Context, c *api.Client) sessionsMsg {
+// askSessions requests the sync sessions. The model takes the result as a message.
+func askSessions(ctx context.Context, c *api.Client) Sessions {
 	ctx, cancel := context.WithTimeout(ctx, watch.Usual.Patience)
 	defer cancel()
 	s, err := c.Sync(ctx, watch.Cells)
 	if err != nil {
-		return sessionsMsg{Sessions{Err: err.Error()}}
+		return Sessions{Err: err.Error()}
 	}
 	var all []logmesh.SyncStatus
 	if s.Live != nil {
 		all = append(all, *s.Live)
 	}
-	return sessionsMsg{Sessions{All: append(all, s.Last...), Loaded: true}}
+	return Sessions{All: append(all, s.Last...), Loaded: true}
 }

@@ -46,7 +46,7 @@ func TestModel(t *testing.T) {
 
 	press("s")
 	require.Equal(t, LastSyncs, m.scene.Page)
-	update(sessionsMsg{sessions().Syncs})
+	update(sessions().Syncs)
 	press("down", "down", "down", "up")
 	require.Equal(t, 2, m.scene.Syncs.Chosen)
 	press("?")

@@ -1,7 +1,6 @@
 package top
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,26 +39,19 @@ func (c canvas) progressPanel() panel {
 	if r == nil {
 		return panel{}
 	}
-	return panel{least: 1, gap: true, draw: func(int) []string {
-		return []string{c.parts(
-			c.paint(strong, "REPLAY"), show.Bar(uint64(r.Index), uint64(r.Of), 20, c.ASCII)+" "+show.Share(uint64(r.Index), uint64(r.Of)),
-			show.Count(r.Index)+" of "+show.Count(r.Of)+" entries", show.Speed(r.PerSec), show.Left(r.Left),
-		)}
-	}}
+	return textPanel(c.parts(
+		c.paint(strong, "REPLAY"), show.Bar(uint64(r.Index), uint64(r.Of), 20, c.ASCII)+" "+show.Share(uint64(r.Index), uint64(r.Of)),
+		show.Count(r.Index)+" of "+show.Count(r.Of)+" entries", show.Speed(r.PerSec), show.Left(r.Left),
+	))
 }
 
 // syncPanels shows a catch-up: its progress and its limit, the block map, and the
 // peers.
 func (c canvas) syncPanels(y logmesh.SyncStatus) []panel {
-	head := panel{least: 2, gap: true, draw: func(int) []string { return c.syncHead(y) }}
-	return slices.Concat([]panel{head}, c.mapPanels(y), []panel{c.giverPanel(y)})
-}
-
-func (c canvas) syncHead(y logmesh.SyncStatus) []string {
-	bound := cmp.Or(show.Clean(y.Waiting), show.None)
 	progress := show.Progress(y)
 	progress[0] = c.paint(strong, "CATCH-UP") + " " + progress[0]
-	return []string{c.parts(progress...), c.parts(append([]string{"bounded by: " + bound}, show.Remarks(y)...)...)}
+	head := textPanel(c.parts(progress...), c.parts(show.Limits(y)...))
+	return slices.Concat([]panel{head}, c.mapPanels(y), []panel{c.giverPanel(y)})
 }
 
 // mapPanels shows the block map and its legend.
@@ -82,12 +74,7 @@ func (c canvas) mapPanels(y logmesh.SyncStatus) []panel {
 
 // giverOf returns the index of the chosen peer among the session's peers, or -1.
 func (c canvas) giverOf(y logmesh.SyncStatus) int {
-	for i, p := range y.Peers {
-		if p.Peer == c.Chosen && c.Chosen != "" {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(y.Peers, func(p logmesh.SyncPeer) bool { return p.Peer == c.Chosen && c.Chosen != "" })
 }
 
 // giverPanel shows the part of each peer of a session.
@@ -150,7 +137,7 @@ func ordinary(int) lipgloss.Style { return plain }
 func (c canvas) memberPanel() panel {
 	members := c.Picture.Status.Members
 	if len(members) == 0 {
-		return panel{least: 1, gap: true, draw: func(int) []string { return []string{"no members known yet"} }}
+		return textPanel("no members known yet")
 	}
 	at := slices.IndexFunc(members, func(m logmesh.MemberStatus) bool { return m.Peer == c.Chosen })
 	t := show.Members(members)
@@ -183,17 +170,15 @@ func (c canvas) detailPanel() panel {
 	if c.Chosen == "" {
 		return panel{}
 	}
-	lines := []string{c.paint(strong, "LOOKING AT ") + show.Clean(string(c.Chosen))}
-	lines = append(lines, c.asMember()...)
-	lines = append(lines, c.asGiver()...)
-	lines = append(lines, c.asLink()...)
+	head := c.paint(strong, "LOOKING AT ") + show.Clean(string(c.Chosen))
+	lines := slices.Concat([]string{head}, c.asMember(), c.asGiver(), c.asLink())
 	if len(lines) == 1 {
 		lines = append(lines, "  it is gone")
 	}
 	for i, line := range lines {
 		lines[i] = show.Cut(line, c.width)
 	}
-	return panel{least: len(lines), gap: true, draw: func(rows int) []string { return lines[:min(rows, len(lines))] }}
+	return textPanel(lines...)
 }
 
 func (c canvas) asMember() []string {
@@ -253,17 +238,13 @@ func (c canvas) asLink() []string {
 // sessionPanels shows the sync sessions, and the map and peers of the chosen one.
 func (c canvas) sessionPanels() []panel {
 	s := c.Syncs
-	note := ""
 	switch {
 	case s.Err != "":
-		note = "the sessions are not known: " + show.Clean(s.Err)
+		return []panel{textPanel("the sessions are not known: " + show.Clean(s.Err))}
 	case !s.Loaded:
-		note = "asking for the sessions"
+		return []panel{textPanel("asking for the sessions")}
 	case len(s.All) == 0:
-		note = "no catch-up since the node started"
-	}
-	if note != "" {
-		return []panel{{least: 1, gap: true, draw: func(int) []string { return []string{note} }}}
+		return []panel{textPanel("no catch-up since the node started")}
 	}
 	at := min(s.Chosen, len(s.All)-1)
 	table := panel{least: 1 + min(3, len(s.All)), most: 1 + len(s.All), gap: true, draw: func(rows int) []string {

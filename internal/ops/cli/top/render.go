@@ -42,9 +42,9 @@ func (c canvas) page() []string {
 			"q quits",
 		}
 	case c.Page == Help:
-		return c.framed(panel{least: len(helpLines), draw: func(int) []string { return helpLines }})
+		return c.framed(textPanel(helpLines...))
 	case !c.seen():
-		return c.framed(panel{least: 1, draw: func(int) []string { return []string{"waiting for the first answer of " + show.Clean(c.Addr)} }})
+		return c.framed(textPanel("waiting for the first answer of " + show.Clean(c.Addr)))
 	case c.Page == LastSyncs:
 		return c.framed(c.sessionPanels()...)
 	}
@@ -79,29 +79,21 @@ func (c canvas) overview() []panel {
 // answers.
 func (c canvas) title() []string {
 	st := c.Picture.Status
-	left := c.paint(strong, "logmesh top")
-	if c.seen() {
-		left += "  " + show.Clean(st.Group) + " in " + show.Clean(st.Network)
-	}
+	first := c.paint(strong, "logmesh top")
 	if c.Away != nil {
-		away := c.paint(alarm, fmt.Sprintf("! no answer for %v, trying again", c.Away.For.Round(time.Second)))
-		lines := []string{away + "  " + show.Clean(c.Away.Why)}
-		if c.seen() {
-			lines = append(lines, c.nodeLine(), c.logLine())
-		}
-		return lines
-	}
-	var right []string
-	if c.Paused {
-		right = append(right, c.paint(caution, "PAUSED"))
-	}
-	if c.seen() {
-		right = append(right, string(st.Phase), c.Now.Format(show.Clock))
+		first = c.paint(alarm, fmt.Sprintf("! no answer for %v, trying again", c.Away.For.Round(time.Second))) + "  " + show.Clean(c.Away.Why)
 	}
 	if !c.seen() {
-		return []string{left}
+		return []string{first}
 	}
-	return []string{c.spread(left, strings.Join(right, "  ")), c.nodeLine(), c.logLine()}
+	if c.Away == nil {
+		right := string(st.Phase) + "  " + c.Now.Format(show.Clock)
+		if c.Paused {
+			right = c.paint(caution, "PAUSED") + "  " + right
+		}
+		first = c.spread(first+"  "+show.Clean(st.Group)+" in "+show.Clean(st.Network), right)
+	}
+	return []string{first, c.nodeLine(), c.logLine()}
 }
 
 // spread puts left and right at the two ends of a line. It cuts left if there is too
@@ -207,6 +199,11 @@ type panel struct {
 	late        bool // it gets only the lines that the other panels leave
 	gap         bool // it wants a blank line above it
 	draw        func(rows int) []string
+}
+
+// textPanel returns a panel that wants all of its lines, and a blank line above them.
+func textPanel(lines ...string) panel {
+	return panel{least: len(lines), gap: true, draw: func(rows int) []string { return lines[:min(rows, len(lines))] }}
 }
 
 // arrange gives each panel its minimum, then distributes the other lines in turns, and
