@@ -72,7 +72,7 @@ member runs one.`,
 
 func (a *app) accessSet() *cobra.Command {
 	var q api.AccessRequest
-	cmd := a.changing(&cobra.Command{
+	cmd := a.onMember(&cobra.Command{
 		Use:   "set PEER --right RIGHT",
 		Short: "Change the right of a member",
 		Long: `Change the right of a member. With less than operate, a voter or standby becomes an observer. The leader refuses

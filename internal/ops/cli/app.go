@@ -157,7 +157,7 @@ func (a *app) request(cmd *cobra.Command, do func(ctx context.Context, c *api.Cl
 
 // stream is request without a timeout.
 func (a *app) stream(cmd *cobra.Command, do func(ctx context.Context, c *api.Client, args []string) error) *cobra.Command {
-	a.configured(cmd, forClient)
+	a.withSettings(cmd, forClient)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := a.client()
 		if err != nil {
@@ -289,7 +289,7 @@ func interruptible() (context.Context, func()) {
 		signal.Notify(signals, syscall.SIGHUP)
 	}
 	done := make(chan struct{})
-	go obey(signals, done, cancel, func() { os.Exit(exitFailure) })
+	go handleSignals(signals, done, cancel, func() { os.Exit(exitFailure) })
 	return ctx, func() {
 		signal.Stop(signals)
 		close(done)
@@ -297,8 +297,8 @@ func interruptible() (context.Context, func()) {
 	}
 }
 
-// obey calls stop at the first signal, and exit at a later one that asks again.
-func obey(signals <-chan os.Signal, done <-chan struct{}, stop, exit func()) {
+// handleSignals calls stop at the first signal, and exit at a later one that asks again.
+func handleSignals(signals <-chan os.Signal, done <-chan struct{}, stop, exit func()) {
 	var first time.Time
 	for {
 		select {

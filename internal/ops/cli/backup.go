@@ -132,7 +132,7 @@ join with empty directories. The directory must not have the group.`,
 			return a.restore(args[0], logmesh.RestoreConfig{Data: data, Group: a.flags.group})
 		},
 	}
-	a.configured(cmd, forDir)
+	a.withSettings(cmd, forDir)
 	return cmd
 }
 
@@ -202,7 +202,7 @@ Without --` + knowFlag + ` the command only shows the plan. See docs/recovery.md
 			return a.planRecovery(cfg)
 		},
 	}
-	a.configured(cmd, forDir)
+	a.withSettings(cmd, forDir)
 	cmd.Flags().BoolVar(&know, knowFlag, false, "carry out the recovery")
 	return cmd
 }
@@ -242,7 +242,7 @@ and that are not in this directory are lost, and whoever comes back is refused.`
 
 // commandLine returns a command for the member of a group in a data directory.
 func commandLine(command, dir, group string, flags ...string) string {
-	line := []string{calledAs(), command, "--data", dir}
+	line := []string{programName(), command, "--data", dir}
 	if group != logmesh.DefaultGroup {
 		line = append(line, "--group", group)
 	}

@@ -39,10 +39,10 @@ func completeFlag(cmd *cobra.Command, name string, words []string, directive cob
 // a user waits.
 const completionTimeout = time.Second
 
-// completing completes a command's first argument with a list from a node. Without
+// completeFromNode completes a command's first argument with a list from a node. Without
 // an answer there are no completions.
-func (a *app) completing(list func(ctx context.Context, c *api.Client, begun string) ([]string, error)) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
+func (a *app) completeFromNode(list func(ctx context.Context, c *api.Client, prefix string) ([]string, error)) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
@@ -56,13 +56,13 @@ func (a *app) completing(list func(ctx context.Context, c *api.Client, begun str
 		defer c.Close()
 		ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 		defer cancel()
-		found, _ := list(ctx, c, begun) // a completion cannot show errors
+		found, _ := list(ctx, c, prefix) // a completion cannot show errors
 		return found, cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
-// membersBegun lists the group's members with their roles.
-func membersBegun(ctx context.Context, c *api.Client, _ string) (found []string, err error) {
+// memberCompletions lists the group's members with their roles.
+func memberCompletions(ctx context.Context, c *api.Client, _ string) (found []string, err error) {
 	m, err := c.Members(ctx)
 	for _, member := range m.Members {
 		found = append(found, cobra.CompletionWithDesc(string(member.Peer), fmt.Sprint(member.Role)))
@@ -70,9 +70,9 @@ func membersBegun(ctx context.Context, c *api.Client, _ string) (found []string,
 	return found, err
 }
 
-// keysBegun returns the first keys with the prefix begun, from this member's state.
-func keysBegun(ctx context.Context, c *api.Client, begun string) (found []string, err error) {
-	page, err := c.Scan(ctx, api.ScanQuery{Prefix: begun, Limit: 100, KeysOnly: true, Read: api.Local})
+// keyCompletions returns the first keys with a prefix, from this member's state.
+func keyCompletions(ctx context.Context, c *api.Client, prefix string) (found []string, err error) {
+	page, err := c.Scan(ctx, api.ScanQuery{Prefix: prefix, Limit: 100, KeysOnly: true, Read: api.Local})
 	for _, item := range page.Items {
 		found = append(found, item.Key)
 	}

@@ -122,7 +122,7 @@ The exit status is 0 without errors, 2 if a setting is wrong, and 1 if only the 
 			if file == nil {
 				return err
 			}
-			if err := errors.Join(err, a.troubles()); err != nil {
+			if err := errors.Join(err, a.checkSettings()); err != nil {
 				return err
 			}
 			a.say("nothing is wrong with the settings (%s)", cmp.Or(file.Path, "no file"))
@@ -133,9 +133,9 @@ The exit status is 0 without errors, 2 if a setting is wrong, and 1 if only the 
 	return cmd
 }
 
-// troubles returns the errors in combinations of settings and in the files that
+// checkSettings returns the errors in combinations of settings and in the files that
 // they name. It uses the default of a setting with an invalid value.
-func (a *app) troubles() error {
+func (a *app) checkSettings() error {
 	p, err := a.plan(a.flags)
 	if p.node.Data == "" {
 		return err
@@ -171,9 +171,9 @@ func (a *app) checkKeyFile(p plan) error {
 
 const configFileName = "config.toml"
 
-// configured adds the flags of the settings in a scope to a command. Before it
+// withSettings adds the flags of the settings in a scope to a command. Before it
 // runs, each of them has its value.
-func (a *app) configured(cmd *cobra.Command, scope config.Scope) {
+func (a *app) withSettings(cmd *cobra.Command, scope config.Scope) {
 	a.settingFlags(cmd, scope)
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		_, err := a.configure(cmd.Flags(), scope)
@@ -213,7 +213,7 @@ func (a *app) configure(fl *pflag.FlagSet, scope config.Scope) (*config.TOML, er
 // configFile reads the file with settings: the named one, or the first that exists. If there
 // is none, it returns an empty one.
 func configFile(fl *pflag.FlagSet) (*config.TOML, error) {
-	if named := early(fl, "config", "LOGMESH_CONFIG"); named != "" {
+	if named := earlyPath(fl, "config", "LOGMESH_CONFIG"); named != "" {
 		file, err := config.ReadFile(named)
 		if errors.Is(err, fs.ErrNotExist) {
 			if slip := text.Slip(named); slip != nil {
@@ -223,7 +223,7 @@ func configFile(fl *pflag.FlagSet) (*config.TOML, error) {
 		}
 		return file, err
 	}
-	data := early(fl, "data", "LOGMESH_DATA")
+	data := earlyPath(fl, "data", "LOGMESH_DATA")
 	if data == "" {
 		data, _ = defaultData() // without a home directory there is no file
 	}
@@ -245,9 +245,9 @@ func unreachable(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOTDIR)
 }
 
-// early returns the path of the file from a flag or a variable, before the settings are
+// earlyPath returns the path of the file from a flag or a variable, before the settings are
 // loaded, which reports errors in it.
-func early(fl *pflag.FlagSet, flag, variable string) string {
+func earlyPath(fl *pflag.FlagSet, flag, variable string) string {
 	path := os.Getenv(variable)
 	if f := fl.Lookup(flag); f != nil && f.Changed {
 		path = f.Value.String()

@@ -53,7 +53,7 @@ func openDir(path string) (*dataDir, error) {
 		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}
 	datadir.Sweep(path, true)
-	if err := errors.Join(d.unready(), secret.Tighten(filepath.Join(path, keyFileName))); err != nil {
+	if err := errors.Join(d.removeNodeFile(), secret.Tighten(filepath.Join(path, keyFileName))); err != nil {
 		return nil, errors.Join(err, d.lock.Unlock())
 	}
 	return d, nil
@@ -75,11 +75,11 @@ func (d *dataDir) inUse() error {
 }
 
 func (d *dataDir) close() {
-	_ = d.unready()     // the next start removes a stale file
-	_ = d.lock.Unlock() // the end of the process unlocks it too
+	_ = d.removeNodeFile() // the next start removes a stale file
+	_ = d.lock.Unlock()    // the end of the process unlocks it too
 }
 
-func (d *dataDir) unready() error {
+func (d *dataDir) removeNodeFile() error {
 	err := os.Remove(filepath.Join(d.path, api.NodeFileName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -99,7 +99,7 @@ func nothingToRun(dir string) error {
 	if err := datadir.Check(dir); err != nil {
 		return hinted(fmt.Errorf("the data directory: %w", err), "name another with --data DIR, or let this user read it")
 	}
-	run := shell.Line(calledAs(), "run", "--data", dir)
+	run := shell.Line(programName(), "run", "--data", dir)
 	return hinted(usagef("nothing to run in %s: it holds no group", dir),
 		"`%s --found` founds one, `%[1]s --group-key FILE --join TICKET` joins one", run)
 }
@@ -199,9 +199,9 @@ func holdsGroup(dir, group string) bool {
 	return exists(groupdir.Path(dir, group))
 }
 
-// remember sets missing values from the membership of the data directory, or else from the
+// loadMembership sets missing values from the membership of the data directory, or else from the
 // defaults. roleSaid reports whether the role was given.
-func (p *plan) remember(roleSaid bool) error {
+func (p *plan) loadMembership(roleSaid bool) error {
 	m, path := readMembership(p.node.Data), filepath.Join(p.node.Data, membershipFileName)
 	if known := p.node.Network != "" && p.group.Name != ""; m == (membership{}) && !known && exists(path) &&
 		holdsAnyGroup(p.node.Data) && !holdsGroup(p.node.Data, cmp.Or(p.group.Name, logmesh.DefaultGroup)) {
@@ -217,9 +217,9 @@ func (p *plan) remember(roleSaid bool) error {
 	return nil
 }
 
-// keep stores membership and key in the data directory as soon as the node knows the
+// saveMembership stores membership and key in the data directory as soon as the node knows the
 // group's log, because a peer has then proved the same key.
-func (p *plan) keep(ctx context.Context, group *logmesh.Group) {
+func (p *plan) saveMembership(ctx context.Context, group *logmesh.Group) {
 	if p.guest {
 		return
 	}

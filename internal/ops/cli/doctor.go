@@ -45,7 +45,7 @@ The exit status is 0 without a fault, 1 with one, and 2 for wrong use.`,
 			return a.doctor(cmd.Context())
 		},
 	}
-	a.configured(cmd, forClient)
+	a.withSettings(cmd, forClient)
 	return a.jsonFlag(cmd, "print JSON: a list of findings")
 }
 
@@ -94,7 +94,7 @@ func (a *app) subject(ctx context.Context) (s doctor.Subject, closeNode func(), 
 		if s.Data, err = a.nodeData(); err != nil {
 			return s, nil, err
 		}
-		look(&s)
+		readDirectory(&s)
 	}
 	if a.node != "" {
 		s.API = a.node
@@ -113,8 +113,8 @@ func (a *app) subject(ctx context.Context) (s doctor.Subject, closeNode func(), 
 	return s, c.Close, nil
 }
 
-// look reads the facts about a node from its data directory.
-func look(s *doctor.Subject) {
+// readDirectory reads the facts about a node from its data directory.
+func readDirectory(s *doctor.Subject) {
 	s.KeyFile = filepath.Join(s.Data, keyFileName)
 	_, s.Key = readKeyFile(s.KeyFile)
 	free, err := probeLock(filepath.Join(s.Data, lockFileName))
@@ -160,7 +160,7 @@ output.`,
 			return a.support(cmd.Context(), file)
 		},
 	}
-	a.configured(cmd, forClient)
+	a.withSettings(cmd, forClient)
 	return cmd
 }
 

@@ -85,7 +85,7 @@ func (a *app) kvGet() *cobra.Command {
 
 // onKey completes a command whose first argument is a key.
 func (a *app) onKey(cmd *cobra.Command, do func(ctx context.Context, c *api.Client, args []string) error) *cobra.Command {
-	cmd.Annotations, cmd.ValidArgsFunction = takesText, a.completing(keysBegun)
+	cmd.Annotations, cmd.ValidArgsFunction = takesText, a.completeFromNode(keyCompletions)
 	return a.request(cmd, func(ctx context.Context, c *api.Client, args []string) error {
 		if err := api.CheckKey(args[0]); err != nil {
 			return usageError{err}
@@ -117,7 +117,7 @@ func (a *app) kvPut() *cobra.Command {
 			return err
 		}
 		w, err := c.Put(ctx, args[0], value)
-		return a.wrote(w, err, "written")
+		return a.printWrite(w, err, "written")
 	})
 	cmd.Flags().StringVar(&file, "file", "", "read the value from `FILE`")
 	return a.jsonFlag(cmd, "print {index, existed}")
@@ -138,15 +138,15 @@ func (a *app) value(ctx context.Context, args []string, file string) (value []by
 	case args[0] != "-":
 		from = strings.NewReader(args[0])
 	}
-	value, err = io.ReadAll(io.LimitReader(untilDone(ctx, from), api.MaxValue+1))
+	value, err = io.ReadAll(io.LimitReader(cancelableReader(ctx, from), api.MaxValue+1))
 	if err == nil && len(value) > api.MaxValue {
 		err = hinted(fmt.Errorf("the value has more than %d bytes", api.MaxValue), "split it, or keep it elsewhere and its address here")
 	}
 	return value, err
 }
 
-// wrote prints the result of a write.
-func (a *app) wrote(w api.Written, err error, what string) error {
+// printWrite prints the result of a write.
+func (a *app) printWrite(w api.Written, err error, what string) error {
 	if err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func (a *app) kvDel() *cobra.Command {
 		if !w.Existed {
 			what = "there was no value"
 		}
-		return a.wrote(w, err, what)
+		return a.printWrite(w, err, what)
 	})
 	return a.jsonFlag(cmd, "print {index, existed}")
 }
@@ -208,7 +208,7 @@ KEY OLD, and the key is removed.`,
 			swap.New = nil
 		}
 		w, err := c.Swap(ctx, args[0], swap)
-		return a.wrote(w, err, "swapped")
+		return a.printWrite(w, err, "swapped")
 	})
 	cmd.Flags().BoolVar(&absent, "absent", false, "expect that the key has no value")
 	cmd.Flags().BoolVar(&remove, "delete", false, "remove the key instead of writing it")
@@ -226,7 +226,7 @@ printable is quoted as in Go. --json prints records that "kv import" reads.`,
 		Example: "  logmesh kv scan --keys-only\n  logmesh kv scan src/ --limit 10\n  logmesh kv scan --json > all.ndjson",
 		Args:    cobra.MaximumNArgs(1),
 
-		ValidArgsFunction: a.completing(keysBegun),
+		ValidArgsFunction: a.completeFromNode(keyCompletions),
 	}
 	a.stream(cmd, func(ctx context.Context, c *api.Client, args []string) error {
 		if q.Limit < 0 {

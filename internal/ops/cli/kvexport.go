@@ -169,7 +169,7 @@ func (e *export) writeFile(name string, value []byte) error {
 	}
 	f, err := e.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if errors.Is(err, fs.ErrExist) {
-		return e.inTheWay(name)
+		return e.existsError(name)
 	}
 	if err != nil {
 		return err
@@ -178,7 +178,7 @@ func (e *export) writeFile(name string, value []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-func (e *export) inTheWay(name string) error {
+func (e *export) existsError(name string) error {
 	if info, err := e.root.Lstat(name); err == nil && !info.Mode().IsRegular() {
 		return errors.New("what is there under its name is not a regular file")
 	}

@@ -67,7 +67,7 @@ same holds for links and devices, with --skip-special. Empty directories are ign
 			return err
 		},
 	}
-	a.configured(cmd, forClient)
+	a.withSettings(cmd, forClient)
 	f := cmd.Flags()
 	f.BoolVar(&skipLarger, "skip-larger", false, "skipping files above 1 MiB is not a failure")
 	f.BoolVar(&skipSpecial, "skip-special", false, "skipping links and devices is not a failure")
@@ -92,7 +92,7 @@ func (a *app) importAll(ctx context.Context, from string) (sum importSummary, er
 	p := newPipeline(ctx, c, a.timeout)
 	shown, shownAt := painter{w: a.err}, began
 	lost := false
-	readErr := source.each(func(f found) error {
+	readErr := source.each(func(f importItem) error {
 		if f.lost && !lost {
 			lost = true
 			shown.clear()
@@ -133,8 +133,8 @@ func rateLine(keys, bytes int64, d time.Duration) string {
 		show.Rate(float64(bytes)/seconds), show.Count(int64(float64(keys)/seconds)))
 }
 
-// found is one item of an import.
-type found struct {
+// importItem is one item of an import.
+type importItem struct {
 	key     string
 	value   []byte
 	larger  bool // value above its limit: not read
@@ -148,13 +148,13 @@ type source interface {
 	// writes can find it.
 	check() error
 	// each is called once. It stops at the first error of its own or of do.
-	each(do func(found) error) error
+	each(do func(importItem) error) error
 }
 
 // openSource opens a directory, a file of records, or standard input. ctx ends the wait for a pipe.
 func openSource(ctx context.Context, from string, in io.Reader) (source, error) {
 	if from == "-" {
-		return records{name: "standard input", r: untilDone(ctx, in)}, nil
+		return records{name: "standard input", r: cancelableReader(ctx, in)}, nil
 	}
 	info, err := os.Stat(from)
 	if err != nil {
@@ -167,7 +167,7 @@ func openSource(ctx context.Context, from string, in io.Reader) (source, error) 
 	if err != nil {
 		return nil, err
 	}
-	return records{name: from, r: untilDone(ctx, f)}, nil
+	return records{name: from, r: cancelableReader(ctx, f)}, nil
 }
 
 // errStopped is the error of a read that a signal has ended.
@@ -192,9 +192,9 @@ func openFile(ctx context.Context, path string) (*os.File, error) {
 	}
 }
 
-// untilDone returns a reader of the same input. If that is no file, a Read ends when ctx does, also
+// cancelableReader returns a reader of the same input. If that is no file, a Read ends when ctx does, also
 // while it waits for input.
-func untilDone(ctx context.Context, in io.Reader) io.Reader {
+func cancelableReader(ctx context.Context, in io.Reader) io.Reader {
 	if file, ok := in.(io.Seeker); ok {
 		if _, err := file.Seek(0, io.SeekCurrent); err == nil {
 			return in
@@ -222,12 +222,12 @@ func (t tree) check() error {
 	})
 }
 
-func (t tree) each(do func(found) error) error {
+func (t tree) each(do func(importItem) error) error {
 	return t.walk(func(root *os.Root, path string, d fs.DirEntry) error {
 		if d.IsDir() {
 			return nil
 		}
-		f, err := readFound(root, path, d)
+		f, err := readItem(root, path, d)
 		if err != nil {
 			return err
 		}
@@ -251,8 +251,8 @@ func (t tree) walk(do func(root *os.Root, path string, d fs.DirEntry) error) err
 	})
 }
 
-func readFound(root *os.Root, path string, d fs.DirEntry) (found, error) {
-	f := found{key: path}
+func readItem(root *os.Root, path string, d fs.DirEntry) (importItem, error) {
+	f := importItem{key: path}
 	if err := api.CheckKey(f.key); err != nil {
 		return f, err
 	}

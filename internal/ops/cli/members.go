@@ -53,10 +53,10 @@ func (a *app) showMembers(m logmesh.Membership) error {
 	return a.print(m, a.tableLines(show.Members(m.Members), remark))
 }
 
-// changing completes a command that changes the member in its argument.
+// onMember completes a command that changes the member in its argument.
 // do returns what it has done.
-func (a *app) changing(cmd *cobra.Command, do func(context.Context, *api.Client, logmesh.Membership, logmesh.MemberStatus) (string, error)) *cobra.Command {
-	cmd.Args, cmd.ValidArgsFunction = exactArgs("PEER"), a.completing(membersBegun)
+func (a *app) onMember(cmd *cobra.Command, do func(context.Context, *api.Client, logmesh.Membership, logmesh.MemberStatus) (string, error)) *cobra.Command {
+	cmd.Args, cmd.ValidArgsFunction = exactArgs("PEER"), a.completeFromNode(memberCompletions)
 	return a.request(cmd, func(ctx context.Context, c *api.Client, args []string) error {
 		all, err := c.Members(ctx)
 		if err != nil {
@@ -107,7 +107,7 @@ member that may still return.
 
 ` + peerHelp,
 		Example: "  logmesh members remove 4CswRw\n  logmesh members remove 12D3KooWAfBVdmphtMFPVq3GEpcg3QMiRbrwD9mpd6D6fc4CswRw --data node1",
-		Args:    exactArgs("PEER"), ValidArgsFunction: a.completing(membersBegun),
+		Args:    exactArgs("PEER"), ValidArgsFunction: a.completeFromNode(memberCompletions),
 	}, func(ctx context.Context, c *api.Client, args []string) error {
 		all, err := c.Members(ctx)
 		if err != nil {
@@ -153,7 +153,7 @@ func (a *app) removeFormer(ctx context.Context, c *api.Client, name string, keep
 
 func (a *app) membersPromote() *cobra.Command {
 	var instead string
-	cmd := a.changing(&cobra.Command{
+	cmd := a.onMember(&cobra.Command{
 		Use:   "promote PEER [--instead VOTER]",
 		Short: "Make a standby a voter",
 		Long: `Make a standby a voter now. The leader does this by itself when the group needs a voter. If the group
@@ -179,7 +179,7 @@ their number. The leader refuses observers, and members that are silent, catchin
 }
 
 func (a *app) membersTransfer() *cobra.Command {
-	return a.changing(&cobra.Command{
+	return a.onMember(&cobra.Command{
 		Use:     "transfer PEER",
 		Short:   "Transfer leadership to a voter",
 		Long:    "Transfer leadership to a voter. The leader refuses one that is silent, catching up or replaying.\n\n" + peerHelp,

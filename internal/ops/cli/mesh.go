@@ -43,8 +43,8 @@ column has what this node itself did with them since it started.`,
 	return a.jsonFlag(cmd, "print the nodes, streams and functions as JSON")
 }
 
-// offered says so if no node offers a stream or function now. The command waits for one.
-func (a *app) offered(ctx context.Context, c *api.Client, kind, name string, members bool) {
+// warnIfNotOffered says so if no node offers a stream or function now. The command waits for one.
+func (a *app) warnIfNotOffered(ctx context.Context, c *api.Client, kind, name string, members bool) {
 	m, err := c.Mesh(ctx)
 	if err != nil {
 		return // the next request reports it
@@ -77,7 +77,7 @@ a tab and the value, in CBOR's diagnostic notation. Items that the command misse
 		Example: "  logmesh mesh tail prices\n  logmesh mesh tail logs --members --json",
 		Args:    exactArgs("STREAM"),
 	}, func(ctx context.Context, c *api.Client, args []string) error {
-		a.offered(ctx, c, "stream", args[0], members)
+		a.warnIfNotOffered(ctx, c, "stream", args[0], members)
 		for item, err := range c.MeshTail(ctx, args[0], members) {
 			if ctx.Err() != nil {
 				return nil // Ctrl-C ends it
@@ -123,7 +123,7 @@ line, in CBOR's diagnostic notation.`,
 				return hinted(usagef("the argument %s is not JSON", args[1]), `a text needs quotes of its own: '"%s"'`, strings.Trim(args[1], `"'`))
 			}
 		}
-		a.offered(ctx, c, "function", args[0], call.Members)
+		a.warnIfNotOffered(ctx, c, "function", args[0], call.Members)
 		for item, err := range c.MeshCall(ctx, call) {
 			if err != nil {
 				return err

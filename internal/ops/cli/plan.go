@@ -64,7 +64,7 @@ func (a *app) plan(f runFlags) (p plan, err error) {
 	if p.group.Voters != 0 && !p.group.Found {
 		err = errors.Join(err, usagef("%v is for --found: a group's founding decides it", t.Lookup("voters").Origin))
 	}
-	err = errors.Join(err, p.checkNames(t), p.remember(t.Lookup("role").Origin.Source != config.FromDefault))
+	err = errors.Join(err, p.checkNames(t), p.loadMembership(t.Lookup("role").Origin.Source != config.FromDefault))
 	p.keyFile = f.groupKey
 	p.makeKey = p.group.Found && f.groupKey == "" && !holdsGroup(p.node.Data, p.group.Name) // with another key, the group would refuse the node
 	if kept := exists(p.keptKey()) && !p.guest && holdsGroup(p.node.Data, p.group.Name); p.keyFile == "" && (p.group.Key == nil || kept) {

@@ -38,21 +38,21 @@ func (r records) check() error {
 	if err != nil {
 		return nil //nolint:nilerr // a pipe
 	}
-	if err := r.read(func(found) error { return nil }); err != nil {
+	if err := r.read(func(importItem) error { return nil }); err != nil {
 		return hinted(err, "nothing was written")
 	}
 	_, err = file.Seek(start, io.SeekStart)
 	return err
 }
 
-func (r records) each(do func(found) error) error {
+func (r records) each(do func(importItem) error) error {
 	if c, ok := r.r.(io.Closer); ok && r.r != os.Stdin {
 		defer c.Close() //nolint:errcheck // it was only read
 	}
 	return r.read(do)
 }
 
-func (r records) read(do func(found) error) error {
+func (r records) read(do func(importItem) error) error {
 	p := &parser{name: r.name, text: text.NewReader(r.r), do: do}
 	p.json = json.NewDecoder(p)
 	for {
@@ -75,7 +75,7 @@ type parser struct {
 	text *text.Reader
 	json *json.Decoder // of the parser's Read
 	left int           // bytes that may arrive before the end of the present record
-	do   func(found) error
+	do   func(importItem) error
 }
 
 // Read limits what the decoder keeps of one record.
@@ -195,7 +195,7 @@ func (p *parser) kvs() error {
 	if begin, err := p.json.Token(); err != nil || begin != json.Delim('[') {
 		return p.wrong(errors.New("not an export of etcd: kvs is no array"))
 	}
-	var waiting []found
+	var waiting []importItem
 	full := false
 	err := p.array(func(json.Token) error {
 		r, err := p.object(nil)
@@ -267,7 +267,7 @@ func (r *fields) read(name string, from *json.Decoder) (err error) {
 }
 
 // record returns the key and the value of a record.
-func (r *fields) record() (f found, err error) {
+func (r *fields) record() (f importItem, err error) {
 	if r.key == nil {
 		return f, errors.New(`the record has no "key"`)
 	}

@@ -35,7 +35,7 @@ func TestExactTextStays(t *testing.T) {
 
 // readRecords returns the records in a text, as key=value.
 func readRecords(saved string) (got []string, err error) {
-	err = records{name: "file", r: strings.NewReader(saved)}.read(func(f found) error {
+	err = records{name: "file", r: strings.NewReader(saved)}.read(func(f importItem) error {
 		got = append(got, f.key+"="+string(f.value))
 		return nil
 	})

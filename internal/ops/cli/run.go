@@ -73,7 +73,7 @@ status 0) or is removed from it (exit status 3).`,
 			return a.run(cmd.Context(), a.flags)
 		},
 	}
-	a.configured(cmd, forRun)
+	a.withSettings(cmd, forRun)
 	a.flags.chaos.add(cmd.Flags())
 	return cmd
 }
@@ -115,11 +115,11 @@ func (a *app) serve(ctx context.Context, p plan) (err error) {
 		return err
 	}
 	defer func() { _ = l.Close() }() // the server closes it first
-	ctx, mend, err := p.flags.chaos.serve(ctx)
+	ctx, stopChaos, err := p.flags.chaos.serve(ctx)
 	if err != nil {
 		return err
 	}
-	defer mend()
+	defer stopChaos()
 	node, err := logmesh.Open(ctx, p.node)
 	if err != nil {
 		return p.explain(err)
@@ -137,7 +137,7 @@ func (a *app) serve(ctx context.Context, p plan) (err error) {
 	ready := func(g *logmesh.Group) error { return a.announce(p, node, g, addr) }
 	var stopped error // the group has removed this node
 	for repairs := 0; ; {
-		err := a.takePart(ctx, p, node, l, ready)
+		err := a.runGroup(ctx, p, node, l, ready)
 		if err == nil {
 			return nil
 		}
@@ -166,9 +166,9 @@ func (a *app) serve(ctx context.Context, p plan) (err error) {
 
 var errGroupStopped = errors.New("the group stopped")
 
-// takePart runs the group and the API on l until ctx ends or one of them stops.
+// runGroup runs the group and the API on l until ctx ends or one of them stops.
 // It calls ready when both run.
-func (a *app) takePart(ctx context.Context, p plan, node *logmesh.Node, l net.Listener, ready func(*logmesh.Group) error) (err error) {
+func (a *app) runGroup(ctx context.Context, p plan, node *logmesh.Node, l net.Listener, ready func(*logmesh.Group) error) (err error) {
 	opened := p.notify.opening(database.Steps)
 	group, err := node.Join(ctx, p.group, kv.Machine)
 	opened()
@@ -197,7 +197,7 @@ func (a *app) takePart(ctx context.Context, p plan, node *logmesh.Node, l net.Li
 	following, stop := context.WithCancel(ctx)
 	var background sync.WaitGroup
 	background.Go(func() { a.follow(following, group.Status, p.node.Logger, p.notify) })
-	background.Go(func() { p.keep(following, group) })
+	background.Go(func() { p.saveMembership(following, group) })
 	background.Go(func() { p.followKeys(following, group) })
 	defer background.Wait()
 	defer stop()
@@ -299,7 +299,7 @@ func (a *app) announce(p plan, node *logmesh.Node, group *logmesh.Group, apiAddr
 	if group.Status().Restricted || p.invited {
 		line("  the group is restricted: `logmesh ticket --right read` invites nodes")
 	} else {
-		line("  join with  %s", shell.Line(calledAs(), "run", "--data", nextTo(p.node.Data), "--group-key", key, "--join", t.String()))
+		line("  join with  %s", shell.Line(programName(), "run", "--data", nextDirName(p.node.Data), "--group-key", key, "--join", t.String()))
 	}
 	a.say("%s", strings.Join(lines, "\n")) // in one write, so that no log record comes between them
 	return nil
@@ -313,17 +313,17 @@ func shownAPI(addr string) string {
 	return "http://" + addr
 }
 
-// calledAs returns the name with which a shell can start this program again.
-func calledAs() string {
+// programName returns the name with which a shell can start this program again.
+func programName() string {
 	if filepath.Base(os.Args[0]) != os.Args[0] {
 		return os.Args[0]
 	}
 	return "logmesh"
 }
 
-// nextTo returns the name of a data directory for the next node: node2 after node1. There is
+// nextDirName returns the name of a data directory for the next node: node2 after node1. There is
 // nothing with this name beside dir.
-func nextTo(dir string) string {
+func nextDirName(dir string) string {
 	name := filepath.Base(dir)
 	stem := strings.TrimRight(name, "0123456789")
 	n, err := strconv.ParseUint(name[len(stem):], 10, 32)

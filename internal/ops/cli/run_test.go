@@ -72,9 +72,9 @@ func TestNextTo(t *testing.T) {
 		"/tmp/node1": "node2", "/tmp/node2": "node3", "n9": "n10", "/srv/logmesh": "node2", "/srv/2026": "node2",
 		"/srv/n99999999999999999999": "node2",
 	} {
-		require.Equal(t, want, nextTo(dir), dir)
+		require.Equal(t, want, nextDirName(dir), dir)
 	}
 	dir := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "node2"), 0o700))
-	require.Equal(t, "node3", nextTo(filepath.Join(dir, "node1")), "node2 is in use")
+	require.Equal(t, "node3", nextDirName(filepath.Join(dir, "node1")), "node2 is in use")
 }

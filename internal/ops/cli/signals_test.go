@@ -17,7 +17,7 @@ func TestObey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		signals, done := make(chan os.Signal), make(chan struct{})
 		stops, exits := 0, 0
-		go obey(signals, done, func() { stops++ }, func() { exits++ })
+		go handleSignals(signals, done, func() { stops++ }, func() { exits++ })
 		counts := func(after time.Duration, s os.Signal, wantStops, wantExits int) {
 			t.Helper()
 			time.Sleep(after)

@@ -64,7 +64,7 @@ two numbers) and json.`,
 			return nil
 		},
 	}
-	a.configured(cmd, forClient)
+	a.withSettings(cmd, forClient)
 	a.jsonFlag(cmd, "print JSON")
 	cmd.Flags().StringVar(&format, "format", "", "format the status with this Go `template`")
 	cmd.Flags().BoolVar(&ready, "ready", false, "print ok, or why a supervisor should not go on to the next node yet, as /readyz does")
@@ -341,7 +341,7 @@ map is drawn in ASCII. With TERM=dumb the command prints a new picture every 5 s
 			defer cancel()
 			return top.Once(ctx, c, a.out, top.SizeOf(a.out))
 		}
-		if err := a.answers(ctx, c); err != nil {
+		if err := a.ping(ctx, c); err != nil {
 			return err
 		}
 		return top.Run(ctx, c, a.in, out.file)
@@ -350,8 +350,8 @@ map is drawn in ASCII. With TERM=dumb the command prints a new picture every 5 s
 	return cmd
 }
 
-// answers makes one request to the node, so that a wrong address fails at once.
-func (a *app) answers(ctx context.Context, c *api.Client) error {
+// ping makes one request to the node, so that a wrong address fails at once.
+func (a *app) ping(ctx context.Context, c *api.Client) error {
 	ctx, cancel := a.limit(ctx)
 	defer cancel()
 	_, err := c.Status(ctx)

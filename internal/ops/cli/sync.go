@@ -92,7 +92,7 @@ const maxBars = 12
 
 // followSync shows a catch-up until it ends. It returns at once if none is needed.
 func (a *app) followSync(ctx context.Context, c *api.Client) error {
-	if err := a.answers(ctx, c); err != nil {
+	if err := a.ping(ctx, c); err != nil {
 		return err
 	}
 	w := syncWatch{app: a, answered: time.Now()}

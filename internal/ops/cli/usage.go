@@ -188,17 +188,17 @@ func (p plan) explain(err error) error {
 	var damaged *logmesh.DamagedError
 	switch {
 	case errors.As(err, &removed) && errors.Is(err, logmesh.ErrNoLeader):
-		return hinted(removed, "no leader says whether it may return: start it again when the group has one, or %s; %s", comeBack(removed.Dir), p.recovery())
+		return hinted(removed, "no leader says whether it may return: start it again when the group has one, or %s; %s", rejoinHint(removed.Dir), p.recoveryHint())
 	case errors.As(err, &removed):
-		return hinted(err, "%s; %s", comeBack(removed.Dir), p.recovery())
+		return hinted(err, "%s; %s", rejoinHint(removed.Dir), p.recoveryHint())
 	case errors.As(err, &foreign):
 		return hinted(err, "give this node a directory of its own with --data DIR")
 	case errors.As(err, &damaged) && damaged.Repairable:
 		return hinted(err, "start it again: it repairs itself; if this goes on, replace the disk. `logmesh log verify DIR` lists all damage")
 	case errors.As(err, &damaged) && errors.As(err, new(*ledger.DamageError)):
-		return hinted(err, "%s", comeBack(damaged.Dir))
+		return hinted(err, "%s", rejoinHint(damaged.Dir))
 	case errors.As(err, &damaged):
-		return hinted(err, "%s; %s", comeBack(damaged.Dir), p.recovery())
+		return hinted(err, "%s; %s", rejoinHint(damaged.Dir), p.recoveryHint())
 	case errors.Is(err, ledger.ErrInUse):
 		return hinted(err, "stop that process, or give this node a directory of its own with --data DIR")
 	case strings.Contains(err.Error(), "exists already"):
@@ -211,14 +211,14 @@ func (p plan) explain(err error) error {
 	return err
 }
 
-// comeBack explains how a node whose log must not take part any more becomes a new
+// rejoinHint explains how a node whose log must not take part any more becomes a new
 // member. dir has that log.
-func comeBack(dir string) string {
+func rejoinHint(dir string) string {
 	return fmt.Sprintf("to come back as a new member: %s, then start again with --join TICKET", shell.Line("mv", dir, dir+".old"))
 }
 
-// recovery explains how to recover the group from this log if no other member is left.
-func (p plan) recovery() string {
+// recoveryHint explains how to recover the group from this log if no other member is left.
+func (p plan) recoveryHint() string {
 	return fmt.Sprintf("if no other member is left: %s", commandLine("recover", p.node.Data, p.group.Name))
 }
 

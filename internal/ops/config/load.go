@@ -152,7 +152,7 @@ func (t *Table) unknownKeys(f *TOML) (errs []error) {
 		if _, table := value.(map[string]any); table {
 			what, hint = "table", cmp.Or(hint, "; settings are not in tables")
 		}
-		errs = append(errs, placed{fmt.Errorf("%s:%d: unknown %s %q%s", f.Path, f.lines[name], what, name, hint), f.lines[name]})
+		errs = append(errs, lineError{fmt.Errorf("%s:%d: unknown %s %q%s", f.Path, f.lines[name], what, name, hint), f.lines[name]})
 	}
 	return errs
 }

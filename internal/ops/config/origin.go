@@ -52,20 +52,20 @@ func (o Origin) Wrong(value string, cause error) error {
 	if value != "" {
 		value = map[Source]string{FromFlag: " ", FromEnv: "=", FromFile: " = "}[o.Source] + value
 	}
-	return placed{fmt.Errorf("%v%s: %w", o, value, cause), o.Line}
+	return lineError{fmt.Errorf("%v%s: %w", o, value, cause), o.Line}
 }
 
-// placed is an error at a line of the file.
-type placed struct {
+// lineError is an error at a line of the file.
+type lineError struct {
 	error
 	line int // 0: not in the file
 }
 
-func (p placed) Unwrap() error { return p.error }
+func (e lineError) Unwrap() error { return e.error }
 
 // lineOf returns the line of an error. Errors without a file come last.
 func lineOf(err error) int {
-	if p, ok := errors.AsType[placed](err); ok && p.line > 0 {
+	if p, ok := errors.AsType[lineError](err); ok && p.line > 0 {
 		return p.line
 	}
 	return math.MaxInt

@@ -11,9 +11,9 @@ import (
 	"github.com/logmesh/logmesh/status"
 )
 
-// skewMost is the accepted difference between clocks. It matters only for people who
+// maxSkew is the accepted difference between clocks. It matters only for people who
 // compare logs: the group itself does not depend on clocks.
-const skewMost = time.Second
+const maxSkew = time.Second
 
 // group checks the node's reports about itself and its peers.
 func (s *Subject) group(ctx context.Context, f *findings) {
@@ -130,14 +130,14 @@ func clocks(f *findings, peers []logmesh.PeerStatus) {
 	}
 	switch {
 	case known == 0:
-	case worst.Abs() > skewMost:
-		f.warn(check, "run a time service (chrony, systemd-timesyncd) on both: logs and alerts of the two cannot be compared", "the clock of %s is %s this machine's", who, apart(worst))
+	case worst.Abs() > maxSkew:
+		f.warn(check, "run a time service (chrony, systemd-timesyncd) on both: logs and alerts of the two cannot be compared", "the clock of %s is %s this machine's", who, skewText(worst))
 	default:
 		f.ok(check, "within %v of %d peers", max(worst.Abs(), time.Millisecond).Round(time.Millisecond), known)
 	}
 }
 
-func apart(skew time.Duration) string {
+func skewText(skew time.Duration) string {
 	if skew > 0 {
 		return skew.Round(100*time.Millisecond).String() + " ahead of"
 	}

@@ -176,14 +176,14 @@ func (s *Subject) ports(ctx context.Context, f *findings) {
 		case err != nil:
 			f.fault(check, "an address is a multiaddr, as in /ip4/0.0.0.0/tcp/4001", "%v", err)
 		case s.Node != nil && network == "tcp":
-			s.reached(ctx, f, text, addr)
+			s.checkOpenPort(ctx, f, text, addr)
 		case s.Node == nil && !s.Running:
-			vacant(f, text, network, addr)
+			checkFreePort(f, text, network, addr)
 		}
 	}
 }
 
-func (s *Subject) reached(ctx context.Context, f *findings, text, addr string) {
+func (s *Subject) checkOpenPort(ctx context.Context, f *findings, text, addr string) {
 	if err := s.Probes.Dial(ctx, "tcp", addr); err != nil {
 		f.fault("port", "a firewall, or another machine's address: check --listen, and that the port is open", "the node says that it listens on %s, but nobody answers there: %v", text, err)
 		return
@@ -191,7 +191,7 @@ func (s *Subject) reached(ctx context.Context, f *findings, text, addr string) {
 	f.ok("port", "%s answers", text)
 }
 
-func vacant(f *findings, text, network, addr string) {
+func checkFreePort(f *findings, text, network, addr string) {
 	err := bindable(network, addr)
 	switch {
 	case err == nil:

@@ -44,7 +44,7 @@ func New(w io.Writer, o Options) (log *slog.Logger, flush func()) {
 	if o.Recent != nil {
 		to = slog.NewMultiHandler(to, slog.NewJSONHandler(o.Recent, lowest))
 	}
-	h := repeats{Handler: to, state: &repeatState{of: map[trouble]*repeated{}}}
+	h := repeats{Handler: to, state: &repeatState{of: map[repeatKey]*repeated{}}}
 	return slog.New(leveled{Handler: h, levels: o.Levels, from: o.Levels.rest}), h.state.flush
 }
 

@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	repeatEvery = time.Minute // interval at which a repeated record is written again, with a count
-	maxTroubles = 256         // limit of the different records that are remembered
+	repeatEvery   = time.Minute // interval at which a repeated record is written again, with a count
+	maxRepeatKeys = 256         // limit of the different records that are remembered
 )
 
-// trouble identifies a warning or an error: its message, peer and error, and the
+// repeatKey identifies a warning or an error: its message, peer and error, and the
 // attributes of the logger.
-type trouble struct{ from, message, peer, err string }
+type repeatKey struct{ from, message, peer, err string }
 
 // repeats writes a warning or an error at once. Equal records are then counted, and
 // written once in repeatEvery with their count.
@@ -28,7 +28,7 @@ type repeats struct {
 // repeatState is shared by a logger and the loggers derived from it.
 type repeatState struct {
 	mu sync.Mutex
-	of map[trouble]*repeated
+	of map[repeatKey]*repeated
 }
 
 // repeated is a record that was written less than repeatEvery ago.
@@ -57,7 +57,7 @@ func (h repeats) WithGroup(name string) slog.Handler {
 // Handle implements slog.Handler.
 func (h repeats) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level >= slog.LevelWarn {
-		k := trouble{from: h.from, message: r.Message}
+		k := repeatKey{from: h.from, message: r.Message}
 		r.Attrs(func(a slog.Attr) bool {
 			switch a.Key {
 			case "peer":
@@ -75,7 +75,7 @@ func (h repeats) Handle(ctx context.Context, r slog.Record) error {
 }
 
 // counts reports whether an equal record was written recently, so that r is only counted.
-func (s *repeatState) counts(k trouble, r slog.Record, to slog.Handler) bool {
+func (s *repeatState) counts(k repeatKey, r slog.Record, to slog.Handler) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t := s.of[k]; t != nil {
@@ -83,7 +83,7 @@ func (s *repeatState) counts(k trouble, r slog.Record, to slog.Handler) bool {
 		t.last, t.to = r.Clone(), to
 		return true
 	}
-	if len(s.of) < maxTroubles {
+	if len(s.of) < maxRepeatKeys {
 		s.of[k] = &repeated{timer: time.AfterFunc(repeatEvery, func() { s.summarize(k) })}
 	}
 	return false
@@ -91,7 +91,7 @@ func (s *repeatState) counts(k trouble, r slog.Record, to slog.Handler) bool {
 
 // summarize writes the count of a record and starts to count again. It forgets a record
 // that was not repeated.
-func (s *repeatState) summarize(k trouble) {
+func (s *repeatState) summarize(k repeatKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t := s.of[k]; t != nil && t.write() {

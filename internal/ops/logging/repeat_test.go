@@ -85,15 +85,15 @@ func TestNoRepeats(t *testing.T) {
 func TestRepeatsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
-		h := repeats{Handler: slog.NewJSONHandler(&out, nil), state: &repeatState{of: map[trouble]*repeated{}}}
+		h := repeats{Handler: slog.NewJSONHandler(&out, nil), state: &repeatState{of: map[repeatKey]*repeated{}}}
 		log := slog.New(h)
 		total := 0
 		for range 3 {
-			for i := range 2 * maxTroubles {
+			for i := range 2 * maxRepeatKeys {
 				log.Error("m", "peer", fmt.Sprint(i))
 				log.Error("m", "peer", fmt.Sprint(i))
 				total += 2
-				require.LessOrEqual(t, len(h.state.of), maxTroubles)
+				require.LessOrEqual(t, len(h.state.of), maxRepeatKeys)
 			}
 		}
 		h.state.flush()

@@ -104,16 +104,16 @@ func RTT(d time.Duration) string {
 // anything, and a terminal would obey control characters.
 func Clean(s string) string {
 	return strings.Map(func(r rune) rune {
-		if commands(r) {
+		if isControl(r) {
 			return ' '
 		}
 		return r
 	}, strings.ToValidUTF8(s, "\ufffd"))
 }
 
-// commands reports whether a character controls a terminal, or changes the place of
+// isControl reports whether a character controls a terminal, or changes the place of
 // others, instead of being shown.
-func commands(r rune) bool {
+func isControl(r rune) bool {
 	return unicode.IsControl(r) || r == '\u2028' || r == '\u2029' || unicode.Is(unicode.Bidi_Control, r)
 }
 
@@ -123,7 +123,7 @@ func Escape(s string) string {
 	var b strings.Builder
 	for len(s) > 0 {
 		r, size := utf8.DecodeRuneInString(s)
-		if broken := r == utf8.RuneError && size == 1; broken || commands(r) && r != '\n' && r != '\t' {
+		if broken := r == utf8.RuneError && size == 1; broken || isControl(r) && r != '\n' && r != '\t' {
 			quoted := strconv.Quote(s[:size])
 			b.WriteString(quoted[1 : len(quoted)-1])
 		} else {

@@ -28,7 +28,7 @@ var giverColumns = []Column{
 // leader.
 func Givers(y logmesh.SyncStatus) *Table {
 	t := &Table{Columns: giverColumns}
-	total := given(y)
+	total := deliveredBytes(y)
 	for i, p := range y.Peers {
 		t.Add(Giver(p), p.State, Count(p.Blocks), Size(p.Bytes), Share(p.Bytes, total),
 			Rate(p.PerSec), RTT(p.RTT), timeLeft(y, i), Count(p.Rests), p.Error)
@@ -61,8 +61,8 @@ func Giver(p logmesh.SyncPeer) string {
 	return p.Peer.Short()
 }
 
-// given returns how many bytes the peers of a session delivered.
-func given(y logmesh.SyncStatus) (total uint64) {
+// deliveredBytes returns how many bytes the peers of a session delivered.
+func deliveredBytes(y logmesh.SyncStatus) (total uint64) {
 	for _, p := range y.Peers {
 		total += p.Bytes
 	}
@@ -157,7 +157,7 @@ func Bars(y logmesh.SyncStatus, most int, ascii bool) []string {
 	if y.Waiting != "" {
 		lines = append(lines, "  bounded by: "+Clean(y.Waiting))
 	}
-	t, total := &Table{Columns: barColumns}, given(y)
+	t, total := &Table{Columns: barColumns}, deliveredBytes(y)
 	for _, p := range y.Peers[:min(len(y.Peers), most)] {
 		t.Add(Giver(p), Bar(p.Bytes, total, width, ascii), Share(p.Bytes, total), Size(p.Bytes), Rate(p.PerSec), p.State)
 	}

@@ -65,7 +65,7 @@ func (m model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		msg.Chosen = min(m.scene.Syncs.Chosen, max(len(msg.All)-1, 0))
 		m.scene.Syncs = msg
 	case tickMsg:
-		return m, m.ticked()
+		return m, m.onTick()
 	}
 	return m, nil
 }
@@ -89,7 +89,7 @@ func (m *model) see(p api.Picture) {
 	m.scene.Commits = m.scene.Commits[max(0, len(m.scene.Commits)-maxCommits):]
 }
 
-func (m *model) ticked() tea.Cmd {
+func (m *model) onTick() tea.Cmd {
 	if away := m.scene.Away; away != nil {
 		m.scene.Away = &Away{For: m.now().Sub(m.answered), Why: away.Why}
 	}
@@ -153,7 +153,7 @@ func (m *model) choose(step int) {
 		}
 		return
 	}
-	all := m.scene.everybody()
+	all := m.scene.selectablePeers()
 	if len(all) == 0 || m.scene.Page != Overview {
 		return
 	}

@@ -31,7 +31,7 @@ func TestModel(t *testing.T) {
 	press("tab")
 	require.Equal(t, p.Sync.Peers[0].Peer, m.scene.Chosen)
 	press("up")
-	all := m.scene.everybody()
+	all := m.scene.selectablePeers()
 	require.Len(t, all, 5, "each once")
 	require.Equal(t, all[4], m.scene.Chosen, "around the end")
 	press("esc")

@@ -87,8 +87,8 @@ func TestRenderFits(t *testing.T) {
 		size := Size{rapid.IntRange(1, 200).Draw(t, "columns"), rapid.IntRange(1, 80).Draw(t, "rows")}
 		text := rapid.String().Draw(t, "text")
 		s.Picture.Status.Detail, s.Picture.Status.Error, s.Addr, s.Notice = text, text, text, text
-		if everybody := s.everybody(); len(everybody) > 0 && rapid.Bool().Draw(t, "look") {
-			s.Chosen = rapid.SampledFrom(everybody).Draw(t, "chosen")
+		if peers := s.selectablePeers(); len(peers) > 0 && rapid.Bool().Draw(t, "look") {
+			s.Chosen = rapid.SampledFrom(peers).Draw(t, "chosen")
 		}
 		look := Look{Colours: rapid.Bool().Draw(t, "colours"), ASCII: rapid.Bool().Draw(t, "ascii")}
 		lines := strings.Split(Render(s, size, look), "\n")

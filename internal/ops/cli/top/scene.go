@@ -68,9 +68,9 @@ func (s Scene) live() *logmesh.SyncStatus {
 	return nil
 }
 
-// everybody returns the peers that can be chosen, in the order of the screen: members,
+// selectablePeers returns the peers that can be chosen, in the order of the screen: members,
 // peers that deliver blocks, and connected peers.
-func (s Scene) everybody() []codec.PeerID {
+func (s Scene) selectablePeers() []codec.PeerID {
 	var out []codec.PeerID
 	add := func(p codec.PeerID) {
 		if !slices.Contains(out, p) {

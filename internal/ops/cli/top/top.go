@@ -32,7 +32,7 @@ import (
 // picture after the other until ctx ends.
 func Run(ctx context.Context, c *api.Client, in io.Reader, out *os.File) error {
 	if t := os.Getenv("TERM"); t == "dumb" || t == "" {
-		return plainly(ctx, c, out, SizeOf(out))
+		return runPlain(ctx, c, out, SizeOf(out))
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -69,7 +69,7 @@ func Once(ctx context.Context, c *api.Client, out io.Writer, size Size) error {
 // plainEvery is the interval of the pictures on a terminal that cannot move its cursor.
 const plainEvery = 5 * time.Second
 
-func plainly(ctx context.Context, c *api.Client, out io.Writer, size Size) error {
+func runPlain(ctx context.Context, c *api.Client, out io.Writer, size Size) error {
 	for {
 		if err := Once(ctx, c, out, size); err != nil && ctx.Err() == nil {
 			return err
