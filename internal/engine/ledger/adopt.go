@@ -19,22 +19,20 @@ import (
 // s are kept only if the tail has s with the same term, because only then do they
 // belong to the same history.
 func (l *Ledger) Adopt(s codec.Cursor, ids []codec.RaftID) error {
-	release, err := l.exclusive()
-	if err != nil {
+	if err := l.enterExclusive(); err != nil {
 		return err
 	}
-	defer release()
+	defer l.leaveExclusive()
 	return l.adopt(s, ids)
 }
 
 // CheckAdopt makes the checks of Adopt and changes nothing.
 func (l *Ledger) CheckAdopt(s codec.Cursor, ids []codec.RaftID) error {
-	release, err := l.exclusive()
-	if err != nil {
+	if err := l.enterExclusive(); err != nil {
 		return err
 	}
-	defer release()
-	_, err = l.adoption(s, ids)
+	defer l.leaveExclusive()
+	_, err := l.adoption(s, ids)
 	return err
 }
 
@@ -42,11 +40,10 @@ func (l *Ledger) CheckAdopt(s codec.Cursor, ids []codec.RaftID) error {
 // there is no raft view, and reports whether it did. Call it before Raft is
 // opened.
 func (l *Ledger) AdoptHead() (bool, error) {
-	release, err := l.exclusive()
-	if err != nil {
+	if err := l.enterExclusive(); err != nil {
 		return false, err
 	}
-	defer release()
+	defer l.leaveExclusive()
 	s := l.state()
 	if s.synced.Blocks == 0 || s.raft.exists && s.synced.Last.Index <= s.raft.hard.Commit {
 		return false, nil
@@ -127,17 +124,23 @@ func idsOf(c codec.Configuration) []codec.RaftID {
 // and c are the number of blocks and the configuration at s.
 func (v *raftView) adopted(s codec.Cursor, blocks uint64, c codec.Configuration) raftView {
 	next := raftView{
-		exists: true, bounds: bounds{Prev: s, Sealed: s, Blocks: blocks}, hard: v.hard,
+		exists: true, bounds: bounds{Prev: s, Sealed: s, Blocks: blocks}, hard: commitTo(v.hard, s),
 		applied: s.Index, config: c, sealedConfig: c, terms: termRuns{s},
 	}
-	if s.Term > next.hard.Term {
-		next.hard.Term, next.hard.Vote = s.Term, 0
-	}
-	next.hard.Commit = s.Index
 	if v.exists && s.Index <= v.last() && v.terms.at(s.Index) == s.Term {
 		next.append(v.inTail(s.Index+1, v.last())...)
 	}
 	return next
+}
+
+// commitTo returns hard with the entry at a position committed. If that entry has a later term, the
+// term rises, and there is no vote in it yet.
+func commitTo(hard codec.HardState, at codec.Cursor) codec.HardState {
+	if at.Term > hard.Term {
+		hard.Term, hard.Vote = at.Term, 0
+	}
+	hard.Commit = at.Index
+	return hard
 }
 
 // putAdopt writes next and deletes the entries of the old tail that next lacks.
@@ -180,11 +183,10 @@ func (l *Ledger) OpenEmpty() error {
 
 // begin makes a raft view that is empty, or has entry 1 alone.
 func (l *Ledger) begin(first *codec.Entry) error {
-	release, err := l.exclusive()
-	if err != nil {
+	if err := l.enterExclusive(); err != nil {
 		return err
 	}
-	defer release()
+	defer l.leaveExclusive()
 	now := l.state()
 	if now.raft.exists || now.synced.Blocks > 0 {
 		return errNotEmpty

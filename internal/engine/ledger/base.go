@@ -16,13 +16,10 @@ func (b *batch) putBase(base codec.Base) {
 	b.fail(err)
 	b.record(single(prefixBase), body)
 	b.record(numbered(prefixConfig, base.Blocks), b.config(base.Config))
-	put := func(level uint, number uint64, node codec.Hash) {
-		b.put(nodeKey(codec.TreeNode{Level: level, Number: number}), node[:])
-	}
 	for i, n := range codec.RangeNodes(0, base.Rounded()) {
-		put(n.Level, n.Number, base.Frontier[i])
+		b.node(n.Level, n.Number, base.Frontier[i])
 	}
-	_, err = base.Tree(put)
+	_, err = base.Tree(b.node)
 	b.fail(err)
 }
 
@@ -78,11 +75,10 @@ func (l *Ledger) Prune(keep uint64, floor codec.Index) (blocks uint64, err error
 	if v.synced.size <= keep || !v.raft.exists {
 		return 0, nil
 	}
-	release, err := l.exclusive()
-	if err != nil {
+	if err := l.enterExclusive(); err != nil {
 		return 0, err
 	}
-	defer release()
+	defer l.leaveExclusive()
 	v = l.state()
 	floor = min(floor, v.raft.Prev.Index)
 	old := &v.synced.base
@@ -110,9 +106,8 @@ func (l *Ledger) Prune(keep uint64, floor codec.Index) (blocks uint64, err error
 	b.removeRange(numbered(prefixFirst, old.Last.Index+1), numbered(prefixFirst, base.Last.Index+1))
 	b.removeRange(numbered(prefixConfig, old.Blocks), numbered(prefixConfig, to))
 	for level := range uint(treeLevels) {
-		from, to := codec.TreeNode{Level: level}, codec.TreeNode{Level: level, Number: lowest(&base, level)}
-		if to.Number > 0 {
-			b.removeRange(nodeKey(from), nodeKey(to))
+		if first := lowest(&base, level); first > 0 {
+			b.removeRange(nodeKey(level, 0), nodeKey(level, first))
 		}
 	}
 	b.putBase(base)
@@ -137,11 +132,10 @@ func (l *Ledger) Prune(keep uint64, floor codec.Index) (blocks uint64, err error
 // the entries after that. The hard state stays, except that the commit index, and if necessary the term,
 // rise.
 func (l *Ledger) Rebase(base codec.Base, entries []codec.Entry) error {
-	release, err := l.exclusive()
-	if err != nil {
+	if err := l.enterExclusive(); err != nil {
 		return err
 	}
-	defer release()
+	defer l.leaveExclusive()
 	next := raftView{exists: true, bounds: bounds{Prev: base.Last, Sealed: base.Last, Blocks: base.Blocks}, sealedConfig: base.Config, terms: termRuns{base.Last}}
 	for _, e := range entries {
 		if e.Index != next.last()+1 || e.Term < next.end().Term {
@@ -159,7 +153,8 @@ func (l *Ledger) Rebase(base codec.Base, entries []codec.Entry) error {
 	if has, err := l.has(at); has || err != nil {
 		return err
 	}
-	if next.config, err = l.opts.Fold.over(base.Config, entries); err != nil {
+	config, err := l.opts.Fold.over(base.Config, entries)
+	if err != nil {
 		return fmt.Errorf("ledger: the log behind %v: %w", base.Last, err)
 	}
 	synced, err := syncedFrom(base)
@@ -167,15 +162,11 @@ func (l *Ledger) Rebase(base codec.Base, entries []codec.Entry) error {
 		return err
 	}
 	b := l.store.batch()
-	id, err := l.putMembership(b, next.config)
+	id, err := l.putMembership(b, config)
 	if err != nil {
 		return err
 	}
-	next.applied, next.hard = at.Index, l.HardState()
-	if at.Term > next.hard.Term {
-		next.hard.Term, next.hard.Vote = at.Term, 0
-	}
-	next.hard.Commit = at.Index
+	next.applied, next.config, next.hard = at.Index, config, commitTo(l.HardState(), at)
 	for _, prefix := range []byte{prefixBlock, prefixConfig, prefixEntry, prefixFirst, prefixSpan, prefixNode} {
 		b.removeRange(single(prefix), after(prefix))
 	}
@@ -212,11 +203,10 @@ func (l *Ledger) has(at codec.Cursor) (bool, error) {
 // include the blocks. Use it when no member has the blocks any more. It returns false, and changes nothing,
 // if the state needs them, or the rest of the ledger does not tell enough of them.
 func (l *Ledger) Skip(floor codec.Index) (done bool, err error) {
-	release, err := l.exclusive()
-	if err != nil {
+	if err := l.enterExclusive(); err != nil {
 		return false, err
 	}
-	defer release()
+	defer l.leaveExclusive()
 	now := l.state()
 	if len(now.gaps.missing) == 0 || l.Failed() != nil {
 		return false, l.Failed()

@@ -124,7 +124,7 @@ func TestBase(t *testing.T) {
 			number := l.Head().Blocks - 1
 			raw(t, fs, func(db *pebble.DB) {
 				require.NoError(t, flipped(numbered(prefixBlock, number), 200)(db))
-				require.NoError(t, removed(nodeKey(codec.TreeNode{Level: 1, Number: number / 2}))(db))
+				require.NoError(t, removed(nodeKey(1, number/2))(db))
 			})
 			_, err := Repair(testOptions(fs))
 			require.NoError(t, err)

@@ -77,6 +77,11 @@ func (b *batch) place(number uint64, where span) {
 	b.record(numbered(prefixFirst, where.First), fixed(number))
 }
 
+// node writes a node of the block tree. Leaves have level 0.
+func (b *batch) node(level uint, number uint64, node codec.Hash) {
+	b.put(nodeKey(level, number), node[:])
+}
+
 // commit writes b atomically and closes it. With sync, this batch and all earlier
 // ones are durable when commit returns nil. After a failure it writes nothing,
 // and returns that *FailedError.

@@ -20,7 +20,8 @@ const bulkFile = "BULK.sst"
 // So they are written only once: not to Pebble's log and not through its memory.
 // They follow all other blocks, so Pebble never compacts them. The blocks count
 // only when the head includes them. The next Open deletes blocks behind the head.
-func (s *store) ingest(first uint64, blocks []Block) error {
+// size is the number of bytes in the blocks.
+func (s *store) ingest(first uint64, blocks []Block, size int) error {
 	path := s.in(bulkFile)
 	err := s.writeTable(path, first, blocks)
 	if err == nil && s.w.failure() == nil {
@@ -32,9 +33,7 @@ func (s *store) ingest(first uint64, blocks []Block) error {
 	s.counters.Lock()
 	defer s.counters.Unlock()
 	s.counters.BulkTables++
-	for i := range blocks {
-		s.counters.BulkBytes += uint64(len(blocks[i].Data))
-	}
+	s.counters.BulkBytes += uint64(size)
 	return nil
 }
 

@@ -86,8 +86,7 @@ func (s *store) checkTree(blocks uint64, base *codec.Base) error {
 	for level := uint(0); blocks>>level > 0; level++ {
 		first := lowest(base, level)
 		nodes := make([]codec.Hash, 0, blocks>>level-first)
-		from, to := codec.TreeNode{Level: level, Number: first}, codec.TreeNode{Level: level, Number: blocks >> level}
-		err := s.each(nodeKey(from), nodeKey(to), func(key, value []byte) error {
+		err := s.each(nodeKey(level, first), nodeKey(level, blocks>>level), func(key, value []byte) error {
 			k := first + uint64(len(nodes))
 			wrong := len(value) != len(codec.Hash{}) || numberOf(key) != k
 			if !wrong && level > 0 && k >= base.Rounded()>>level {
@@ -95,13 +94,13 @@ func (s *store) checkTree(blocks uint64, base *codec.Base) error {
 				wrong = codec.Hash(value) != codec.Node(below[left], below[left+1])
 			}
 			if wrong {
-				return s.damaged(fmt.Sprintf("node %d of level %d of the block tree", k, level), k<<level, errLeaf)
+				return s.nodeError(level, k, errLeaf)
 			}
 			nodes = append(nodes, codec.Hash(value))
 			return nil
 		})
 		if k := first + uint64(len(nodes)); err == nil && k != blocks>>level {
-			err = s.damaged(fmt.Sprintf("node %d of level %d of the block tree", k, level), k<<level, nil)
+			err = s.nodeError(level, k, nil)
 		}
 		if err != nil {
 			return err

@@ -75,6 +75,10 @@ func (f frozenFS) create(name string, do func() (vfs.File, error)) (vfs.File, er
 			_ = file.Close()
 		}
 	}
+	return f.createInMemory(name)
+}
+
+func (f frozenFS) createInMemory(name string) (vfs.File, error) {
 	if err := f.ghost.MkdirAll(f.ghost.PathDir(name), 0o700); err != nil {
 		return nil, err
 	}
@@ -175,10 +179,7 @@ func (f *frozenFile) Write(p []byte) (int, error) {
 
 // captureWrites copies to memory what was written.
 func (f *frozenFile) captureWrites() error {
-	if err := f.fs.ghost.MkdirAll(f.fs.PathDir(f.name), 0o700); err != nil {
-		return err
-	}
-	ghost, err := f.fs.ghost.Create(f.name, vfs.WriteCategoryUnspecified)
+	ghost, err := f.fs.createInMemory(f.name)
 	if err != nil {
 		return err
 	}

@@ -100,9 +100,9 @@ func (e *FailedError) Error() string {
 
 func (e *FailedError) Unwrap() error { return e.Cause }
 
-// isDamage reports whether err says that stored bytes are wrong, rather than that
+// isCorrupt reports whether err says that stored bytes are wrong, rather than that
 // they could not be read.
-func isDamage(err error) bool {
+func isCorrupt(err error) bool {
 	for _, wrong := range []error{errSum, errSize, errGone, errLeaf, errContent, io.EOF, io.ErrUnexpectedEOF, fs.ErrNotExist} {
 		if errors.Is(err, wrong) {
 			return true
@@ -114,13 +114,10 @@ func isDamage(err error) bool {
 // damage returns a *DamageError that names the record if err means that its bytes
 // are wrong. It adds context to other errors.
 func damage(what string, index codec.Index, err error) error {
-	if isDamage(err) {
+	if isCorrupt(err) {
 		return &DamageError{What: what, Index: index, Cause: err}
 	}
 	return fmt.Errorf("read %s: %w", what, err)
 }
 
-func isDamaged(err error) bool {
-	var d *DamageError
-	return errors.As(err, &d)
-}
+func isDamageError(err error) bool { return errors.As(err, new(*DamageError)) }

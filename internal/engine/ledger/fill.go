@@ -24,11 +24,10 @@ func (l *Ledger) LeafOf(number uint64) (leaf codec.Hash, known bool) {
 // root in the head. The ledger then has its raft view again. If the root differs,
 // Fill removes the blocks without a saved leaf.
 func (l *Ledger) Fill(first uint64, blocks [][]byte) error {
-	release, err := l.exclusive()
-	if err != nil {
+	if err := l.enterExclusive(); err != nil {
 		return err
 	}
-	defer release()
+	defer l.leaveExclusive()
 	if err := l.Failed(); err != nil {
 		return err
 	}
@@ -109,8 +108,7 @@ func (l *Ledger) complete(g gaps) error {
 	if err == nil {
 		return l.loadViews(gaps{})
 	}
-	var misfit *misfitError
-	if !errors.As(err, &misfit) || len(g.unproved) == 0 {
+	if !errors.As(err, new(*misfitError)) || len(g.unproved) == 0 {
 		return err
 	}
 	g.missing = g.unproved
@@ -118,7 +116,7 @@ func (l *Ledger) complete(g gaps) error {
 	for _, r := range g.missing {
 		b.removeRange(numbered(prefixBlock, r.From), numbered(prefixBlock, r.To))
 		b.removeRange(numbered(prefixSpan, r.From), numbered(prefixSpan, r.To))
-		b.removeRange(nodeKey(codec.TreeNode{Number: r.From}), nodeKey(codec.TreeNode{Number: r.To}))
+		b.removeRange(nodeKey(0, r.From), nodeKey(0, r.To))
 	}
 	err = errors.Join(err, l.commitGaps(b, g))
 	l.cache.drop(0)

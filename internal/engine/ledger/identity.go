@@ -30,11 +30,10 @@ func (s *state) before() []codec.Recovery {
 // SetLogID stores the log id, durably. It returns a *LogIDError if another id is
 // stored.
 func (l *Ledger) SetLogID(id codec.LogID) error {
-	release, err := l.exclusive()
-	if err != nil {
+	if err := l.enterExclusive(); err != nil {
 		return err
 	}
-	defer release()
+	defer l.leaveExclusive()
 	if id.IsZero() {
 		return errors.New("ledger: a log id of zero")
 	}
@@ -106,11 +105,10 @@ func (l *Ledger) Removed() codec.Index { return l.state().removed }
 // SetRemoved stores, durably, that the entry at index removed this node. Later
 // calls do not change the index.
 func (l *Ledger) SetRemoved(index codec.Index) error {
-	release, err := l.exclusive()
-	if err != nil {
+	if err := l.enterExclusive(); err != nil {
 		return err
 	}
-	defer release()
+	defer l.leaveExclusive()
 	if index == 0 {
 		return errors.New("ledger: a removal at index 0")
 	}
@@ -144,8 +142,7 @@ func (l *Ledger) Damaged() error {
 
 // note records err if it is damage, and sets the flag for the next Open.
 func (l *Ledger) note(err error) {
-	var d *DamageError
-	if errors.As(err, &d) && l.damaged.CompareAndSwap(nil, d) {
+	if d, ok := errors.AsType[*DamageError](err); ok && l.damaged.CompareAndSwap(nil, d) {
 		l.store.raise(damagedFlag, d)
 	}
 }

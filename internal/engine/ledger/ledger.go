@@ -210,19 +210,21 @@ func (l *Ledger) enter() error {
 
 func (l *Ledger) leave() { l.life.RUnlock() }
 
-// exclusive is enter with the locks of both views. Use it to change both views, or
+// enterExclusive is enter with the locks of both views. Use it to change both views, or
 // to keep both unchanged.
-func (l *Ledger) exclusive() (release func(), err error) {
+func (l *Ledger) enterExclusive() error {
 	if err := l.enter(); err != nil {
-		return nil, err
+		return err
 	}
 	l.raftMu.Lock()
 	l.syncMu.Lock()
-	return func() {
-		l.syncMu.Unlock()
-		l.raftMu.Unlock()
-		l.leave()
-	}, nil
+	return nil
+}
+
+func (l *Ledger) leaveExclusive() {
+	l.syncMu.Unlock()
+	l.raftMu.Unlock()
+	l.leave()
 }
 
 // fetch reads what here says is in the store, and notes damage that it finds. The error is codec.ErrUnavailable

@@ -452,7 +452,7 @@ func TestBlocksBeyondTheHeadGo(t *testing.T) {
 	require.Equal(t, three, l.Head())
 	for prefix, from := range map[byte][]byte{
 		prefixBlock: numbered(prefixBlock, uint64(3)), prefixSpan: numbered(prefixSpan, uint64(3)),
-		prefixFirst: numbered(prefixFirst, three.Last+1), prefixConfig: numbered(prefixConfig, uint64(4)), prefixNode: nodeKey(codec.TreeNode{Number: 3}),
+		prefixFirst: numbered(prefixFirst, three.Last+1), prefixConfig: numbered(prefixConfig, uint64(4)), prefixNode: nodeKey(0, 3),
 	} {
 		upper := after(prefix)
 		if prefix == prefixNode {
@@ -505,6 +505,7 @@ func TestDamageIsNamed(t *testing.T) {
 	second := blocks[1][0].Index
 	tail := blocks[len(blocks)-1][len(blocks[len(blocks)-1])-1].Index + 1
 	require.Equal(t, codec.Index(32), tail)
+	frontier := codec.RangeNodes(0, uint64(len(blocks)))[0]
 	for _, c := range []struct {
 		name   string
 		change func(*pebble.DB) error
@@ -523,10 +524,10 @@ func TestDamageIsNamed(t *testing.T) {
 		{"tail entry", flip(numbered(prefixEntry, tail), 20), "entry of the tail", tail, false},
 		{"tail hole", remove(numbered(prefixEntry, tail)), "tail", tail, false},
 		{"tail end", remove(numbered(prefixEntry, codec.Index(33))), "are committed, but the last one here is 32", 33, false},
-		{"frontier", flip(nodeKey(codec.RangeNodes(0, uint64(len(blocks)))[0]), 3), "the block tree", log[0].Index, false},
+		{"frontier", flip(nodeKey(frontier.Level, frontier.Number), 3), "the block tree", log[0].Index, false},
 		{"block", flip(numbered(prefixBlock, uint64(1)), 200), "block 1", second, true},
 		{"block gone", remove(numbered(prefixBlock, uint64(1))), "block 1", second, true},
-		{"leaf", flip(nodeKey(codec.TreeNode{Number: 1}), 0), "block tree", 1, false},
+		{"leaf", flip(nodeKey(0, 1), 0), "block tree", 1, false},
 		{"place", flip(numbered(prefixSpan, uint64(1)), 0), "place of block 1", second, false},
 		{"first index", flip(numbered(prefixFirst, second), 0), "index of blocks", second, false},
 		{"configuration", flip(numbered(prefixConfig, uint64(1)), 0), "a configuration", 0, false},

@@ -43,8 +43,7 @@ func (l *Ledger) load() error {
 	if failed := s.w.failure(); failed != nil {
 		return failed
 	}
-	var misfit *misfitError
-	if errors.As(err, &misfit) {
+	if misfit, ok := errors.AsType[*misfitError](err); ok {
 		if len(l.Holes()) > 0 {
 			return l.loadViews(l.state().gaps)
 		}
@@ -69,10 +68,7 @@ func (l *Ledger) loadViews(g gaps) (err error) {
 			next.synced.config = a.config
 		}
 		next.gaps.whole = s.wholeTo(&next)
-	} else {
-		err = s.loadWhole(&next)
-	}
-	if err == nil && !g.open {
+	} else if err = s.loadWhole(&next); err == nil {
 		err = l.resume(&next)
 	}
 	if err = errors.Join(err, s.w.failure()); err != nil {
@@ -105,7 +101,7 @@ func (s *store) loadWhole(next *state) (err error) {
 func (l *Ledger) resume(next *state) error {
 	s := l.store
 	stopped, clean, err := readMarker(s.fs, l.opts.Dir)
-	if isDamaged(err) {
+	if isDamageError(err) {
 		l.opts.Logger.Warn("ledger: the marker of the clean stop is damaged; going on as after a crash", "dir", l.opts.Dir, "err", err)
 	} else if err != nil {
 		return err
@@ -147,6 +143,15 @@ func (s *store) checkFormat() (fresh bool, err error) {
 		return false, formatError(s.root, version)
 	}
 	return false, nil
+}
+
+// requireFormat is checkFormat for a database that must not be empty.
+func (s *store) requireFormat() error {
+	fresh, err := s.checkFormat()
+	if fresh {
+		return &DamageError{What: "the format version", Cause: errGone}
+	}
+	return err
 }
 
 func formatError(dir string, version uint64) error {

@@ -139,7 +139,7 @@ func (w *notingFS) close() error {
 // it skips the logs, because the stop flushed everything to tables.
 func (s *store) checkNotes() error {
 	_, clean, err := readMarker(s.fs, s.root)
-	if err != nil && !isDamaged(err) {
+	if err != nil && !isDamageError(err) {
 		return err
 	}
 	notes, err := readNotes(s.fs, s.dir)

@@ -58,10 +58,7 @@ func openOffline(disk vfs.FS, dir string) (*offline, error) {
 		return nil, err
 	}
 	if err = s.openDB(true); err == nil {
-		var fresh bool
-		if fresh, err = s.checkFormat(); fresh {
-			err = &DamageError{What: "the format version", Cause: errGone}
-		}
+		err = s.requireFormat()
 	}
 	if err != nil {
 		return nil, errors.Join(database.Explain(disk, s.dir, err), s.abandon())
@@ -154,8 +151,7 @@ func Stat(disk vfs.FS, dir string) (st Stats, err error) {
 // only if it cannot read the ledger.
 func Verify(disk vfs.FS, dir string, fold Fold, report func(*DamageError)) error {
 	tell := func(err error) error {
-		var d *DamageError
-		if errors.As(err, &d) {
+		if d, ok := errors.AsType[*DamageError](err); ok {
 			report(d)
 			return nil
 		}
@@ -273,7 +269,7 @@ func Dump(disk vfs.FS, dir string, from, to codec.Index, w io.Writer) (err error
 	}
 	defer func() { err = errors.Join(err, o.abandon()) }()
 	loadErr := o.load()
-	if loadErr != nil && !isDamaged(loadErr) {
+	if loadErr != nil && !isDamageError(loadErr) {
 		return loadErr
 	}
 	out := bufio.NewWriter(w)
@@ -296,7 +292,7 @@ func (o *offline) dumpBlocks(out io.Writer, from, to codec.Index) error {
 	var errs []error
 	for ; number < o.synced.Blocks; number++ {
 		es, err := o.decoded(number)
-		if err != nil && !isDamaged(err) {
+		if err != nil && !isDamageError(err) {
 			return err
 		}
 		if err != nil && !o.gaps.missing.holds(number) {

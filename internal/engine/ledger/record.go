@@ -191,8 +191,8 @@ func numbered[T ~uint64](prefix byte, n T) []byte {
 // numberOf is the number at the end of a key that numbered or nodeKey made.
 func numberOf(key []byte) uint64 { return binary.BigEndian.Uint64(key[len(key)-8:]) }
 
-func nodeKey(n codec.TreeNode) []byte {
-	return binary.BigEndian.AppendUint64([]byte{prefixNode, byte(n.Level)}, n.Number)
+func nodeKey(level uint, number uint64) []byte {
+	return binary.BigEndian.AppendUint64([]byte{prefixNode, byte(level)}, number)
 }
 
 // after is the first key behind all keys that begin with prefix.

@@ -22,11 +22,10 @@ var ErrNoLog = errors.New("the ledger holds no entry")
 
 // End returns the end of the ledger's log. Errors: ErrNoLog, ErrNotAdopted.
 func (l *Ledger) End() (End, error) {
-	release, err := l.exclusive()
-	if err != nil {
+	if err := l.enterExclusive(); err != nil {
 		return End{}, err
 	}
-	defer release()
+	defer l.leaveExclusive()
 	_, end, err := l.end()
 	return end, err
 }
@@ -84,11 +83,10 @@ func (l *Ledger) end() (v raftView, end End, err error) {
 // This is one atomic synced write. Afterwards Recover removes the file that Lost reads.
 // If a crash leaves that file, run Recover again.
 func (l *Ledger) Recover(salt [16]byte, entries []codec.Entry) error {
-	release, err := l.exclusive()
-	if err != nil {
+	if err := l.enterExclusive(); err != nil {
 		return err
 	}
-	defer release()
+	defer l.leaveExclusive()
 	next, end, err := l.end()
 	if err != nil {
 		return fmt.Errorf("ledger: recover: %w", err)

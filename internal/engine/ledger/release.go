@@ -81,7 +81,7 @@ func (l *Ledger) storeBlocks(b *batch, first uint64, blocks []Block) error {
 		return nil
 	}
 	if size >= l.opts.BulkBytes {
-		return l.store.ingest(first, blocks)
+		return l.store.ingest(first, blocks, size)
 	}
 	for i := range blocks {
 		b.put(numbered(prefixBlock, first+uint64(i)), blocks[i].Data)
@@ -93,11 +93,10 @@ func (l *Ledger) storeBlocks(b *batch, first uint64, blocks []Block) error {
 // session whose result was wrong removes its blocks with it. Blocks that the raft
 // view sealed cannot be dropped.
 func (l *Ledger) Drop(blocks uint64) error {
-	release, err := l.exclusive()
-	if err != nil {
+	if err := l.enterExclusive(); err != nil {
 		return err
 	}
-	defer release()
+	defer l.leaveExclusive()
 	now := l.state()
 	if blocks == now.synced.Blocks {
 		return nil
@@ -188,6 +187,6 @@ func (b *batch) drop(blocks uint64, last codec.Index) {
 	b.removeRange(numbered(prefixFirst, last+1), after(prefixFirst))
 	b.removeRange(numbered(prefixConfig, blocks+1), after(prefixConfig))
 	for level := range uint(treeLevels) {
-		b.removeRange(nodeKey(codec.TreeNode{Level: level, Number: blocks >> level}), []byte{prefixNode, byte(level + 1)})
+		b.removeRange(nodeKey(level, blocks>>level), []byte{prefixNode, byte(level + 1)})
 	}
 }

@@ -41,8 +41,7 @@ func Repair(opts Options) (Repaired, error) {
 		return Repaired{}, err
 	}
 	out, err := s.repair(opts)
-	var d *DamageError
-	if errors.As(err, &d) {
+	if d, ok := errors.AsType[*DamageError](err); ok {
 		d.Lost = true
 	}
 	return out, errors.Join(err, s.unlock())
@@ -80,7 +79,7 @@ type repairer struct {
 func (s *store) openRepairer() (*repairer, error) {
 	r := &repairer{}
 	var err error
-	if r.stopped, r.clean, err = readMarker(s.fs, s.root); err != nil && !isDamaged(err) {
+	if r.stopped, r.clean, err = readMarker(s.fs, s.root); err != nil && !isDamageError(err) {
 		return nil, err
 	}
 	from := *s
@@ -179,11 +178,7 @@ func (r *repairer) flush() error {
 // Any failed read counts as damage, also an error of the disk.
 func (r *repairer) own(opts Options) error {
 	s := r.from
-	fresh, err := s.checkFormat()
-	if fresh {
-		err = &DamageError{What: "the format version", Cause: errGone}
-	}
-	if err != nil {
+	if err := s.requireFormat(); err != nil {
 		return err
 	}
 	o, err := s.owner()
@@ -234,7 +229,7 @@ func (r *repairer) own(opts Options) error {
 
 // asDamage turns any failed read into a *DamageError.
 func asDamage(err error) error {
-	if isDamaged(err) {
+	if isDamageError(err) {
 		return err
 	}
 	return &DamageError{What: "a record", Cause: err}
@@ -310,12 +305,11 @@ func (r *repairer) blocks() (err error) {
 		if leaf.IsZero() {
 			g.unproved = g.unproved.with(n)
 		}
-		key := nodeKey(codec.TreeNode{Number: n})
 		r.batch.remove(numbered(prefixBlock, n))
 		r.batch.remove(numbered(prefixSpan, n))
-		r.batch.remove(key)
+		r.batch.remove(nodeKey(0, n))
 		if !leaf.IsZero() {
-			r.batch.put(key, leaf[:])
+			r.batch.node(0, n, leaf)
 		}
 	}
 	if !proved && len(g.unproved) == 0 {
@@ -349,7 +343,7 @@ func (r *repairer) block(n uint64) (leaf codec.Hash, err error) {
 	leaf = codec.Leaf(data)
 	r.batch.put(numbered(prefixBlock, n), data)
 	r.batch.place(n, spanOf(entries, data))
-	r.batch.put(nodeKey(codec.TreeNode{Number: n}), leaf[:])
+	r.batch.node(0, n, leaf)
 	return leaf, r.flush()
 }
 

@@ -59,7 +59,7 @@ func TestRepair(t *testing.T) {
 	blocks := cut(entries(1, 33, 1))
 	data := encode(t, blocks)
 	second := blocks[1][0].Index
-	leaf := nodeKey(codec.TreeNode{Number: 1})
+	leaf := nodeKey(0, 1)
 	block := numbered(prefixBlock, uint64(1))
 	const whole, hole, lost = "whole", "hole", "lost"
 	for _, c := range []struct {
@@ -76,7 +76,7 @@ func TestRepair(t *testing.T) {
 		{"block and leaf gone", both(removed(block), removed(leaf)), hole, ""},
 		{"block flipped and leaf gone", both(flipped(block, 200), removed(leaf)), lost, "the root of the"},
 		{"first block", removed(numbered(prefixBlock, uint64(0))), hole, ""},
-		{"inner node", flipped(nodeKey(codec.TreeNode{Level: 1}), 3), whole, ""},
+		{"inner node", flipped(nodeKey(1, 0), 3), whole, ""},
 		{"place", flipped(numbered(prefixSpan, uint64(1)), 0), whole, ""},
 		{"first index", removed(numbered(prefixFirst, second)), whole, ""},
 		{"configuration", flipped(numbered(prefixConfig, uint64(1)), 0), whole, ""},
@@ -164,7 +164,7 @@ func TestFillWithoutLeaf(t *testing.T) {
 	raw(t, fs, func(db *pebble.DB) {
 		for n := range uint64(3) {
 			require.NoError(t, db.Delete(numbered(prefixBlock, n+2), nil))
-			require.NoError(t, db.Delete(nodeKey(codec.TreeNode{Number: n + 2}), nil))
+			require.NoError(t, db.Delete(nodeKey(0, n+2), nil))
 		}
 	})
 	done, err := Repair(testOptions(fs))

@@ -54,11 +54,7 @@ func lockStore(disk vfs.FS, root string, log *slog.Logger, readOnly bool) (*stor
 	}
 	s := &store{disk: database.NewFS(disk, log), root: root, w: &watch{}, log: log, counters: &counters{}}
 	s.at(databaseDir)
-	if readOnly {
-		if _, err := s.fs.Stat(root); err != nil {
-			return nil, fmt.Errorf("no ledger in %s: %w", root, err)
-		}
-	} else if err := makeDir(s.disk, root); err != nil {
+	if err := s.needDir(root, readOnly); err != nil {
 		return nil, err
 	}
 	var err error
@@ -78,12 +74,19 @@ func (s *store) at(name string) {
 	s.fs = freezing(s.notes, s.w)
 }
 
+// needDir makes a directory of the ledger. With readOnly it only checks that the directory exists.
+func (s *store) needDir(dir string, readOnly bool) error {
+	if !readOnly {
+		return makeDir(s.disk, dir)
+	}
+	if _, err := s.fs.Stat(dir); err != nil {
+		return fmt.Errorf("no ledger in %s: %w", s.root, err)
+	}
+	return nil
+}
+
 func (s *store) openDB(readOnly bool) error {
-	if readOnly {
-		if _, err := s.fs.Stat(s.dir); err != nil {
-			return fmt.Errorf("no ledger in %s: %w", s.root, err)
-		}
-	} else if err := makeDir(s.disk, s.dir); err != nil {
+	if err := s.needDir(s.dir, readOnly); err != nil {
 		return err
 	}
 	if err := s.checkNotes(); err != nil {

@@ -51,9 +51,7 @@ func (x *extension) place(data []byte, leaf codec.Hash, entries []codec.Entry) e
 		return err
 	}
 	x.batch.place(x.Blocks, where)
-	x.tree.Append(leaf, func(level uint, number uint64, node codec.Hash) {
-		x.batch.put(nodeKey(codec.TreeNode{Level: level, Number: number}), node[:])
-	})
+	x.tree.Append(leaf, x.batch.node)
 	x.Blocks, x.Last, x.size = x.Blocks+1, where.Last, x.size+where.Size
 	if c.Index != x.config.Index {
 		x.batch.record(numbered(prefixConfig, x.Blocks), x.batch.config(c))
@@ -99,8 +97,7 @@ func (l *Ledger) RootAt(blocks uint64) (codec.Hash, error) {
 func (l *Ledger) Leaves(from, to uint64) ([]codec.Hash, error) {
 	return fetch(l, inTree(from, to), func(s *store) ([]codec.Hash, error) {
 		out := make([]codec.Hash, 0, to-from)
-		lower, upper := codec.TreeNode{Number: from}, codec.TreeNode{Number: to}
-		err := s.each(nodeKey(lower), nodeKey(upper), func(key, value []byte) error {
+		err := s.each(nodeKey(0, from), nodeKey(0, to), func(key, value []byte) error {
 			if numberOf(key) != from+uint64(len(out)) || len(value) != len(codec.Hash{}) {
 				return errStop
 			}
@@ -141,12 +138,12 @@ func hasBlock(number uint64) func(*state) bool {
 func (s *store) nodes(want []codec.TreeNode) ([]codec.Hash, error) {
 	out := make([]codec.Hash, len(want))
 	for i, n := range want {
-		value, found, err := s.get(nodeKey(n))
+		value, found, err := s.get(nodeKey(n.Level, n.Number))
 		if err == nil && found && len(value) != len(out[i]) {
 			err = errSize
 		}
 		if err != nil || !found {
-			return nil, s.damaged(fmt.Sprintf("node %d of level %d of the block tree", n.Number, n.Level), n.Number<<n.Level, err)
+			return nil, s.nodeError(n.Level, n.Number, err)
 		}
 		out[i] = codec.Hash(value)
 	}
@@ -209,10 +206,15 @@ func (s *store) block(number uint64) ([]byte, error) {
 func (s *store) damaged(what string, number uint64, cause error) error {
 	if cause == nil {
 		cause = errGone
-	} else if !isDamage(cause) {
+	} else if !isCorrupt(cause) {
 		return fmt.Errorf("read %s: %w", what, cause)
 	}
 	return &DamageError{What: what, Index: s.begin(number), Cause: cause}
+}
+
+// nodeError is damaged for a node of the block tree.
+func (s *store) nodeError(level uint, number uint64, cause error) error {
+	return s.damaged(fmt.Sprintf("node %d of level %d of the block tree", number, level), number<<level, cause)
 }
 
 // span returns the place of a block, which must exist.
