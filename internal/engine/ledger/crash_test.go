@@ -297,7 +297,7 @@ func TestNewDatabaseBegunAgain(t *testing.T) {
 	fs := errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		manifest := strings.HasSuffix(op.Path, "MANIFEST-000001")
 		switch {
-		case !begun && op.Kind == errorfs.OpCreate && strings.Contains(op.Path, pointer):
+		case !begun && op.Kind == errorfs.OpCreate && strings.Contains(op.Path, markerPrefix):
 			return errors.New("input/output error")
 		case begun && manifest && op.Kind != errorfs.OpCreate:
 			clones = append(clones, disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))}))
@@ -325,7 +325,7 @@ func TestPointersComeLast(t *testing.T) {
 		switch {
 		case op.Kind == errorfs.OpFileSync && op.Path == "/data/group/pebble":
 			clear(fresh)
-		case op.Kind == errorfs.OpCreate && strings.Contains(op.Path, "/"+pointer):
+		case op.Kind == errorfs.OpCreate && strings.Contains(op.Path, "/"+markerPrefix):
 			pointers++
 			if len(fresh) > 0 {
 				t.Errorf("%s is made before %v are durable", op.Path, fresh)

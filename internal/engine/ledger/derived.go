@@ -34,7 +34,7 @@ func (s *store) checkPlaces(v syncedView) error {
 	err := s.each(single(prefixSpan), numbered(prefixSpan, v.Blocks), func(key, value []byte) error {
 		body, err := bodyOf(key, value)
 		if err != nil {
-			return s.damaged(fmt.Sprintf("the place of block %d", number), number, err)
+			return s.blockError(fmt.Sprintf("the place of block %d", number), number, err)
 		}
 		where, err := readSpan(body)
 		if err != nil || numberOf(key) != number || where.First != prev.Index+1 || where.Last.Term < prev.Term {

@@ -52,12 +52,12 @@ func (w *watch) failure() error {
 // commit checks the watch before it returns.
 type frozenFS struct {
 	vfs.FS
-	w     *watch
-	ghost *vfs.MemFS // the files made since
+	w   *watch
+	mem *vfs.MemFS // the files made since
 }
 
-func freezing(fs vfs.FS, w *watch) frozenFS {
-	return frozenFS{FS: fs, w: w, ghost: vfs.NewMem()}
+func newFrozenFS(fs vfs.FS, w *watch) frozenFS {
+	return frozenFS{FS: fs, w: w, mem: vfs.NewMem()}
 }
 
 func (f frozenFS) Unwrap() vfs.FS { return f.FS }
@@ -79,21 +79,21 @@ func (f frozenFS) create(name string, do func() (vfs.File, error)) (vfs.File, er
 }
 
 func (f frozenFS) createInMemory(name string) (vfs.File, error) {
-	if err := f.ghost.MkdirAll(f.ghost.PathDir(name), 0o700); err != nil {
+	if err := f.mem.MkdirAll(f.mem.PathDir(name), 0o700); err != nil {
 		return nil, err
 	}
-	return f.ghost.Create(name, vfs.WriteCategoryUnspecified)
+	return f.mem.Create(name, vfs.WriteCategoryUnspecified)
 }
 
-// pointer is the prefix of Pebble's marker files. Their names identify its
+// markerPrefix is the prefix of Pebble's marker files. Their names identify its
 // current files.
-const pointer = "marker."
+const markerPrefix = "marker."
 
 // Create syncs the directory before it makes a marker file, so that the marker's
 // target is durable first. Pebble syncs both names together. After a crash, some
 // file systems could then have the marker without its target.
 func (f frozenFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	if strings.HasPrefix(f.PathBase(name), pointer) {
+	if strings.HasPrefix(f.PathBase(name), markerPrefix) {
 		_ = f.w.try(name, func() error { return database.SyncDir(f.FS, f.PathDir(name)) })
 	}
 	return f.create(name, func() (vfs.File, error) { return f.FS.Create(name, c) })
@@ -109,7 +109,7 @@ func (f frozenFS) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory
 
 func (f frozenFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	if f.w.failure() != nil {
-		if file, err := f.ghost.Open(name); err == nil {
+		if file, err := f.mem.Open(name); err == nil {
 			return file, nil
 		}
 	}
@@ -158,7 +158,7 @@ type frozenFile struct {
 	name    string
 	fs      frozenFS
 	written int64    // bytes, by Write
-	ghost   vfs.File // gets the rest of a file that was being written when the disk froze
+	mem     vfs.File // gets the rest of a file that was being written when the disk froze
 }
 
 // Write writes to the disk. Once that is frozen, it writes to a copy in memory, because Pebble will read
@@ -169,23 +169,23 @@ func (f *frozenFile) Write(p []byte) (int, error) {
 		f.written += int64(len(p))
 		return len(p), nil
 	}
-	if f.ghost == nil {
+	if f.mem == nil {
 		if err := f.captureWrites(); err != nil {
 			return 0, err
 		}
 	}
-	return f.ghost.Write(p)
+	return f.mem.Write(p)
 }
 
 // captureWrites copies to memory what was written.
 func (f *frozenFile) captureWrites() error {
-	ghost, err := f.fs.createInMemory(f.name)
+	mem, err := f.fs.createInMemory(f.name)
 	if err != nil {
 		return err
 	}
-	f.ghost = ghost
+	f.mem = mem
 	if from, err := f.fs.FS.Open(f.name); err == nil { // otherwise Pebble has renamed or deleted it
-		_, _ = io.CopyN(ghost, from, f.written) // a later read finds what is missing
+		_, _ = io.CopyN(mem, from, f.written) // a later read finds what is missing
 		_ = from.Close()
 	}
 	return nil

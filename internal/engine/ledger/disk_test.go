@@ -24,7 +24,7 @@ func contents(t *testing.T, fs vfs.FS, name string) string {
 func TestDiskStandsStill(t *testing.T) {
 	disk := vfs.NewMem()
 	broken := false
-	fs := freezing(errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+	fs := newFrozenFS(errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if broken && op.Kind == errorfs.OpFileSync {
 			return errors.New("input/output error")
 		}

@@ -38,8 +38,8 @@ type marker struct {
 	Head    codec.Head
 }
 
-// stopped returns the marker for the current content.
-func (s *state) stopped() marker {
+// marker returns the marker for the current content.
+func (s *state) marker() marker {
 	m := marker{Version: formatVersion, Hard: s.raft.hard, Head: s.synced.summary()}
 	if s.raft.exists {
 		m.Last = s.raft.end()
@@ -96,8 +96,8 @@ func (m marker) check(found marker) error {
 	}
 }
 
-// raise sets a flag, durably.
-func (s *store) raise(flag string, why error) {
+// setFlag sets a flag, durably.
+func (s *store) setFlag(flag string, why error) {
 	err := errors.Join(writeFile(s.fs, s.in(flag), []byte(why.Error()+"\n")), database.SyncDir(s.fs, s.root))
 	if err != nil {
 		s.log.Error("ledger: the next start is not told", "dir", s.root, "why", why, "err", err)

@@ -56,8 +56,8 @@ func (l *Ledger) putLogID(b *batch, id codec.LogID) error {
 	return nil
 }
 
-// names reports whether c has a log id and the member id.
-func names(c codec.Configuration, id codec.RaftID) bool {
+// hasLogAndMember reports whether c has a log id and the member id.
+func hasLogAndMember(c codec.Configuration, id codec.RaftID) bool {
 	_, member := c.Member(id)
 	return member && !c.Log.IsZero()
 }
@@ -65,7 +65,7 @@ func names(c codec.Configuration, id codec.RaftID) bool {
 // logAfter returns the log id once Raft has applied c. If c has this node as a
 // member, its log must be ours.
 func (s *state) logAfter(c codec.Configuration) (codec.LogID, error) {
-	if !names(c, s.raftID) {
+	if !hasLogAndMember(c, s.raftID) {
 		return s.logID, nil
 	}
 	if !s.logID.IsZero() && c.Log != s.logID {
@@ -87,7 +87,7 @@ func (l *Ledger) putMembership(b *batch, c codec.Configuration) (codec.LogID, er
 // checkLogID compares the log id with the configuration that Raft applied.
 func (s *state) checkLogID() error {
 	c := s.raft.config
-	if !names(c, s.raftID) || c.Log == s.logID {
+	if !hasLogAndMember(c, s.raftID) || c.Log == s.logID {
 		return nil
 	}
 	return &DamageError{
@@ -123,7 +123,7 @@ func (l *Ledger) SetRemoved(index codec.Index) error {
 // GiveUp records, durably, why this node must not take part under this ledger's raft
 // id again: a leader has shown that the node lost entries that it had acknowledged.
 func (l *Ledger) GiveUp(why error) {
-	l.store.raise(lostFlag, why)
+	l.store.setFlag(lostFlag, why)
 	l.change(func(s *state) { s.lost = why.Error() })
 }
 
@@ -143,6 +143,6 @@ func (l *Ledger) Damaged() error {
 // note records err if it is damage, and sets the flag for the next Open.
 func (l *Ledger) note(err error) {
 	if d, ok := errors.AsType[*DamageError](err); ok && l.damaged.CompareAndSwap(nil, d) {
-		l.store.raise(damagedFlag, d)
+		l.store.setFlag(damagedFlag, d)
 	}
 }

@@ -154,7 +154,7 @@ func Open(opts Options) (*Ledger, error) {
 		return nil, err
 	}
 	l := &Ledger{opts: opts, store: s}
-	s.broken = func(d *DamageError) { l.note(d) }
+	s.onDamage = func(d *DamageError) { l.note(d) }
 	s.syncTook = opts.SyncTook
 	if opts.Memory {
 		s.shelf = new(sync.Map)
@@ -193,7 +193,7 @@ func (l *Ledger) Close() error {
 	}
 	var err error
 	if s := l.state(); !s.gaps.open {
-		err = writeMarker(l.store.fs, l.opts.Dir, s.stopped())
+		err = writeMarker(l.store.fs, l.opts.Dir, s.marker())
 	}
 	return errors.Join(err, l.store.w.failure(), l.store.unlock())
 }

@@ -146,7 +146,7 @@ func TestRestrictedFormat(t *testing.T) {
 	require.NoError(t, l.Found(founding()))
 	index, c := l.RaftApplied()
 	format := func() uint64 {
-		version, _, err := optional(l.store, prefixFormat, "", readFixed[uint64])
+		version, _, err := optionalRecord(l.store, prefixFormat, "", readFixed[uint64])
 		require.NoError(t, err)
 		return version
 	}

@@ -107,7 +107,7 @@ func (l *Ledger) resume(next *state) error {
 		return err
 	}
 	if clean {
-		if err := stopped.check(next.stopped()); err != nil {
+		if err := stopped.check(next.marker()); err != nil {
 			return err
 		}
 	}
@@ -128,7 +128,7 @@ func (l *Ledger) resume(next *state) error {
 // checkFormat refuses unknown formats. fresh means that the database is empty.
 func (s *store) checkFormat() (fresh bool, err error) {
 	const what = "the format version"
-	version, found, err := optional(s, prefixFormat, what, readFixed[uint64])
+	version, found, err := optionalRecord(s, prefixFormat, what, readFixed[uint64])
 	if err != nil {
 		return false, err
 	}
@@ -183,32 +183,32 @@ func (o owner) check(opts Options) error {
 	return nil
 }
 
-func (s *store) owner() (owner, error) { return only(s, prefixOwner, "its owner", readOwner) }
+func (s *store) owner() (owner, error) { return singleRecord(s, prefixOwner, "its owner", readOwner) }
 
 func (s *store) logID() (codec.LogID, error) {
-	id, _, err := optional(s, prefixLog, "the log id", readFixed[codec.LogID])
+	id, _, err := optionalRecord(s, prefixLog, "the log id", readFixed[codec.LogID])
 	return id, err
 }
 
 func (s *store) removedAt() (codec.Index, error) {
-	i, _, err := optional(s, prefixRemoved, "the removal of this node", readFixed[codec.Index])
+	i, _, err := optionalRecord(s, prefixRemoved, "the removal of this node", readFixed[codec.Index])
 	return i, err
 }
 
 // loadGaps reads the list of blocks that are missing after a repair.
 func (s *store) loadGaps() (gaps, error) {
-	g, _, err := optional(s, prefixGaps, "the record of missing blocks", readGaps)
+	g, _, err := optionalRecord(s, prefixGaps, "the record of missing blocks", readGaps)
 	return g, err
 }
 
 // hardState reads the hard state, which must exist and be intact. A node that
 // does not know its last vote must not vote.
 func (s *store) hardState() (codec.HardState, error) {
-	return only(s, prefixHard, "the hard state (term, vote and commit index): this node must not vote any more", readFixed[codec.HardState])
+	return singleRecord(s, prefixHard, "the hard state (term, vote and commit index): this node must not vote any more", readFixed[codec.HardState])
 }
 
 func (s *store) applied() (applied, error) {
-	return only(s, prefixApplied, "raft-applied and its configuration", readApplied)
+	return singleRecord(s, prefixApplied, "raft-applied and its configuration", readApplied)
 }
 
 // loadHead returns the synced view without its tree and configuration.
@@ -221,7 +221,7 @@ func (s *store) loadHead() (syncedView, error) {
 	if err != nil {
 		return v, err
 	}
-	h, found, err := optional(s, prefixHead, "the head of the blocks", readFixed[head])
+	h, found, err := optionalRecord(s, prefixHead, "the head of the blocks", readFixed[head])
 	if found {
 		v.head = h
 	}
@@ -233,7 +233,7 @@ func (s *store) loadHead() (syncedView, error) {
 
 // base reads what is left of the blocks that were deleted.
 func (s *store) base() (codec.Base, error) {
-	b, _, err := optional(s, prefixBase, "the beginning of the log", codec.DecodeBase)
+	b, _, err := optionalRecord(s, prefixBase, "the beginning of the log", codec.DecodeBase)
 	return b, err
 }
 

@@ -26,7 +26,7 @@ func (s *store) loadRaft(synced syncedView) (v raftView, err error) {
 
 // loadBounds reads the records of the raft view, except its entries.
 func (s *store) loadBounds() (v raftView, err error) {
-	if v.bounds, v.exists, err = optional(s, prefixView, "the bounds of the raft view", readFixed[bounds]); err != nil || !v.exists {
+	if v.bounds, v.exists, err = optionalRecord(s, prefixView, "the bounds of the raft view", readFixed[bounds]); err != nil || !v.exists {
 		return v, err
 	}
 	if v.hard, err = s.hardState(); err != nil {

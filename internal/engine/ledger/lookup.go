@@ -42,8 +42,8 @@ func record[T any](s *store, key []byte, decode func([]byte) (T, error)) (v T, e
 	return decode(body)
 }
 
-// only decodes the only record with a prefix, which errors call what.
-func only[T any](s *store, prefix byte, what string, decode func([]byte) (T, error)) (T, error) {
+// singleRecord decodes the only record with a prefix, which errors call what.
+func singleRecord[T any](s *store, prefix byte, what string, decode func([]byte) (T, error)) (T, error) {
 	v, err := record(s, single(prefix), decode)
 	if err != nil {
 		err = damage(what, 0, err)
@@ -51,9 +51,9 @@ func only[T any](s *store, prefix byte, what string, decode func([]byte) (T, err
 	return v, err
 }
 
-// optional is only for a record that may be missing.
-func optional[T any](s *store, prefix byte, what string, decode func([]byte) (T, error)) (v T, found bool, err error) {
-	v, err = only(s, prefix, what, decode)
+// optionalRecord is singleRecord for a record that may be missing.
+func optionalRecord[T any](s *store, prefix byte, what string, decode func([]byte) (T, error)) (v T, found bool, err error) {
+	v, err = singleRecord(s, prefix, what, decode)
 	if errors.Is(err, errGone) {
 		return v, false, nil
 	}

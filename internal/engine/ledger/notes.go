@@ -199,12 +199,12 @@ func (w *notingFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error
 		}
 	}
 	file, err := w.FS.Create(name, c)
-	return w.noted(name, file, err)
+	return w.wrap(name, file, err)
 }
 
 func (w *notingFS) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	file, err := w.FS.ReuseForWrite(oldname, newname, c)
-	return w.noted(newname, file, err)
+	return w.wrap(newname, file, err)
 }
 
 // kind is noteKind for a path. Only files in dir have notes.
@@ -213,14 +213,14 @@ func (w *notingFS) kind(path string) (kind int, number uint64, ok bool) {
 	return kind, number, ok && w.FS.PathDir(path) == w.dir
 }
 
-// noted returns file, wrapped in a notedFile if it is a manifest or a log.
-func (w *notingFS) noted(path string, file vfs.File, err error) (vfs.File, error) {
+// wrap returns file, wrapped in a notedFile if it is a manifest or a log.
+func (w *notingFS) wrap(path string, file vfs.File, err error) (vfs.File, error) {
 	kind, number, ok := w.kind(path)
 	if err != nil || !ok {
 		return file, err
 	}
 	if kind == noteLog {
-		if file, err = zeroed(file); err != nil {
+		if file, err = newZeroedFile(file); err != nil {
 			return nil, err
 		}
 	}

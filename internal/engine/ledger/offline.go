@@ -185,7 +185,7 @@ func Verify(disk vfs.FS, dir string, fold Fold, report func(*DamageError)) error
 	}
 	stopped, clean, err := readMarker(disk, dir)
 	if err == nil && clean {
-		err = stopped.check(o.stopped())
+		err = stopped.check(o.marker())
 	}
 	return tell(err)
 }

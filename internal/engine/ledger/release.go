@@ -169,7 +169,7 @@ func (s *store) syncedAt(blocks uint64) (syncedView, error) {
 			v.size += where.Size
 		}
 		if err != nil {
-			return s.damaged(fmt.Sprintf("the place of block %d", numberOf(key)), numberOf(key), err)
+			return s.blockError(fmt.Sprintf("the place of block %d", numberOf(key)), numberOf(key), err)
 		}
 		return nil
 	})

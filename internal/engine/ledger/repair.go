@@ -208,7 +208,7 @@ func (r *repairer) own(opts Options) error {
 		}
 	}
 	if r.logID, err = s.logID(); err != nil {
-		if !names(r.raft.config, r.raftID) {
+		if !hasLogAndMember(r.raft.config, r.raftID) {
 			return asDamage(err)
 		}
 		r.logID = r.raft.config.Log // this node is a member in that log
@@ -222,7 +222,7 @@ func (r *repairer) own(opts Options) error {
 		}
 	}
 	if r.clean {
-		return r.stopped.check(r.state.stopped())
+		return r.stopped.check(r.state.marker())
 	}
 	return nil
 }

@@ -18,16 +18,16 @@ import (
 
 // store is the Pebble database of a ledger. It remembers the first failure.
 type store struct {
-	disk   *database.FS
-	notes  *notingFS
-	fs     vfs.FS // a frozenFS over notes over disk
-	root   string // the ledger's directory, which is locked
-	dir    string // of the database
-	w      *watch
-	log    *slog.Logger
-	lock   *pebble.Lock
-	db     *pebble.DB
-	broken func(*DamageError) // called for damage that Pebble finds in the background; may be nil
+	disk     *database.FS
+	notes    *notingFS
+	fs       vfs.FS // a frozenFS over notes over disk
+	root     string // the ledger's directory, which is locked
+	dir      string // of the database
+	w        *watch
+	log      *slog.Logger
+	lock     *pebble.Lock
+	db       *pebble.DB
+	onDamage func(*DamageError) // called for damage that Pebble finds in the background; may be nil
 
 	// shelf keeps the released blocks of a ledger in memory, by number, without copying
 	// them. A table would copy each block three times, and once more for each read. It is
@@ -71,7 +71,7 @@ func lockStore(disk vfs.FS, root string, log *slog.Logger, readOnly bool) (*stor
 func (s *store) at(name string) {
 	s.dir = s.disk.PathJoin(s.root, name)
 	s.notes = &notingFS{FS: s.disk, dir: s.dir}
-	s.fs = freezing(s.notes, s.w)
+	s.fs = newFrozenFS(s.notes, s.w)
 }
 
 // needDir makes a directory of the ledger. With readOnly it only checks that the directory exists.
@@ -135,8 +135,8 @@ func (s *store) options(readOnly bool) *pebble.Options {
 		BackgroundError: func(err error) { s.log.Warn("ledger: background work failed", "dir", s.dir, "err", err) },
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
 			s.log.Error("ledger: damaged file", "dir", s.dir, "err", info.String())
-			if s.broken != nil {
-				s.broken(&DamageError{What: "file " + info.Path, Cause: info.Details})
+			if s.onDamage != nil {
+				s.onDamage(&DamageError{What: "file " + info.Path, Cause: info.Details})
 			}
 		},
 	}

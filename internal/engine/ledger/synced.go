@@ -105,7 +105,7 @@ func (l *Ledger) Leaves(from, to uint64) ([]codec.Hash, error) {
 			return nil
 		})
 		if missing := from + uint64(len(out)); missing < to {
-			return nil, s.damaged(fmt.Sprintf("leaf %d of the block tree", missing), missing, err)
+			return nil, s.blockError(fmt.Sprintf("leaf %d of the block tree", missing), missing, err)
 		}
 		return out, err
 	})
@@ -181,7 +181,7 @@ func (s *store) encoded(number uint64, buf *[]byte) ([]byte, error) {
 	}
 	data, found, err := s.getInto(numbered(prefixBlock, number), buf)
 	if err != nil || !found {
-		return nil, s.damaged(fmt.Sprintf("block %d", number), number, err)
+		return nil, s.blockError(fmt.Sprintf("block %d", number), number, err)
 	}
 	return data, nil
 }
@@ -196,14 +196,14 @@ func (s *store) block(number uint64) ([]byte, error) {
 		return nil, err
 	}
 	if codec.Leaf(data) != leaf {
-		return nil, s.damaged(fmt.Sprintf("block %d", number), number, errLeaf)
+		return nil, s.blockError(fmt.Sprintf("block %d", number), number, errLeaf)
 	}
 	return data, nil
 }
 
-// damaged returns a *DamageError for a record of a block, with the block's first
+// blockError returns a *DamageError for a record of a block, with the block's first
 // index if it is known. A nil cause means that the record is missing.
-func (s *store) damaged(what string, number uint64, cause error) error {
+func (s *store) blockError(what string, number uint64, cause error) error {
 	if cause == nil {
 		cause = errGone
 	} else if !isCorrupt(cause) {
@@ -212,16 +212,16 @@ func (s *store) damaged(what string, number uint64, cause error) error {
 	return &DamageError{What: what, Index: s.begin(number), Cause: cause}
 }
 
-// nodeError is damaged for a node of the block tree.
+// nodeError is blockError for a node of the block tree.
 func (s *store) nodeError(level uint, number uint64, cause error) error {
-	return s.damaged(fmt.Sprintf("node %d of level %d of the block tree", number, level), number<<level, cause)
+	return s.blockError(fmt.Sprintf("node %d of level %d of the block tree", number, level), number<<level, cause)
 }
 
 // span returns the place of a block, which must exist.
 func (s *store) span(number uint64) (span, error) {
 	where, err := s.readSpan(number)
 	if err != nil {
-		err = s.damaged(fmt.Sprintf("the place of block %d", number), number, err)
+		err = s.blockError(fmt.Sprintf("the place of block %d", number), number, err)
 	}
 	return where, err
 }

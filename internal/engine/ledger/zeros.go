@@ -29,8 +29,8 @@ type zeroedFile struct {
 	lastSync atomic.Int64 // bytes that the last sync covered
 }
 
-// zeroed wraps a log that is about to be written from its beginning. It closes the file after an error.
-func zeroed(file vfs.File) (vfs.File, error) {
+// newZeroedFile wraps a log that is about to be written from its beginning. It closes the file after an error.
+func newZeroedFile(file vfs.File) (vfs.File, error) {
 	info, err := file.Stat()
 	if err != nil {
 		return nil, errors.Join(err, file.Close())
