@@ -52,7 +52,7 @@ func Import(r io.Reader, begin, add func([]byte) error) error {
 	for {
 		var size [4]byte
 		if _, err := io.ReadFull(in, size[:]); err != nil {
-			return broken(err)
+			return truncationError(err)
 		}
 		n := binary.BigEndian.Uint32(size[:])
 		if n == 0 {
@@ -63,7 +63,7 @@ func Import(r io.Reader, begin, add func([]byte) error) error {
 		}
 		page := make([]byte, n)
 		if _, err := io.ReadFull(in, page); err != nil {
-			return broken(err)
+			return truncationError(err)
 		}
 		tree.Append(codec.Leaf(page), nil)
 		do := add
@@ -78,7 +78,7 @@ func Import(r io.Reader, begin, add func([]byte) error) error {
 	}
 	var root codec.Hash
 	if _, err := io.ReadFull(in, root[:]); err != nil {
-		return broken(err)
+		return truncationError(err)
 	}
 	if root != tree.Root() {
 		return fmt.Errorf("%w: its root is %s, that of its pages %s", ErrBackup, root.Short(), tree.Root().Short())
@@ -86,8 +86,8 @@ func Import(r io.Reader, begin, add func([]byte) error) error {
 	return nil
 }
 
-// broken turns the end of the input into ErrBackup.
-func broken(err error) error {
+// truncationError turns the end of the input into ErrBackup.
+func truncationError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("%w: it ends too early", ErrBackup)
 	}

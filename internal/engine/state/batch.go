@@ -127,7 +127,7 @@ func (b *Batch) Abandon(n int, limit time.Duration) bool {
 	b.unwatch()
 	b.hints = nil // the request may still use them
 	b.tx.End()
-	b.finish(&b.jobs[b.next], Entry{Result: ResultRejected, Answer: value.EncodeError(fmt.Errorf("the procedure ran longer than %v", limit))})
+	b.finish(&b.jobs[b.next], rejection(fmt.Errorf("the procedure ran longer than %v", limit)))
 	b.next++
 	return true
 }
@@ -169,12 +169,12 @@ func (b *Batch) Next() int {
 func (b *Batch) request(j *job) bool {
 	var q Request
 	if err := q.parse(j.command.Payload); err != nil {
-		b.finish(j, Entry{Result: ResultRejected, Answer: value.EncodeError(fmt.Errorf("the request is damaged: %w", err))})
+		b.finish(j, rejection(fmt.Errorf("the request is damaged: %w", err)))
 		return true
 	}
 	if q.Procedure == "" {
 		if err := b.forbidden(j.from, q.Writes); err != nil {
-			b.finish(j, Entry{Result: ResultRejected, Answer: value.EncodeError(err)})
+			b.finish(j, rejection(err))
 		} else if b.changed(&q) {
 			b.reserved.conflict(j.command.Session, &q, b.now)
 			b.finish(j, Entry{Result: ResultConflict})
@@ -195,7 +195,7 @@ func (b *Batch) request(j *job) bool {
 	if dog, ok := b.state.store.(Watchdog); ok {
 		if deaths, err := dog.Begins(j.command.Session, j.command.Seq); err == nil && deaths >= maxDeaths {
 			err := fmt.Errorf("the procedure %s is refused: the leader's process has ended at least %d times during this call", q.Procedure, deaths)
-			b.finish(j, Entry{Result: ResultRejected, Answer: value.EncodeError(err)})
+			b.finish(j, rejection(err))
 			return true
 		}
 		b.watched = true
@@ -218,7 +218,7 @@ func (b *Batch) request(j *job) bool {
 	if result == ResultOK {
 		e.Writes = tx.writes(b.now)
 		if err := b.forbidden(j.from, e.Writes); err != nil {
-			e = Entry{Result: ResultRejected, Answer: value.EncodeError(err)}
+			e = rejection(err)
 		}
 	}
 	if !b.block(j, Reserve{}, e.Writes, ResultNotYet) {
@@ -251,6 +251,9 @@ func (b *Batch) hits(reads *Reads, version uint64) bool {
 	return b.state.Changed(reads, version) ||
 		slices.ContainsFunc(b.changes, func(c change) bool { return c.version > version && c.hits(reads) })
 }
+
+// rejection returns the entry of a request that has failed.
+func rejection(err error) Entry { return Entry{Result: ResultRejected, Answer: value.EncodeError(err)} }
 
 // finish makes the entry of a job.
 func (b *Batch) finish(j *job, e Entry) {

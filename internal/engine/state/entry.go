@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sort"
 	"strings"
-	"time"
 
 	"github.com/zeebo/blake3"
 
@@ -255,6 +254,3 @@ func PositionIn(writes []Write) (p Position) {
 	}
 	return p
 }
-
-// Now returns the time of the position.
-func (p *Position) Now() time.Time { return time.Unix(0, p.Time).UTC() }

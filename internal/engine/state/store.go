@@ -35,14 +35,12 @@ type Copy interface {
 // Store holds the rows of one group. One goroutine at a time calls Commit. Others may call StartFlush and Durable
 // meanwhile.
 type Store interface {
-	// Commit writes all of writes or, after a crash, none. Without a Flush a crash may undo
+	// Commit writes all of writes or, after a crash, none. Without a flush a crash may undo
 	// the last commits, in reverse order. Commit does not keep the writes.
 	Commit(writes []Write) error
 	// Snapshot returns the rows as they are now.
 	Snapshot() (Snapshot, error)
-	// Flush makes all commits durable.
-	Flush() error
-	// StartFlush is Flush, but does not wait for the disk.
+	// StartFlush begins to make all commits durable. It does not wait for the disk.
 	StartFlush() error
 	// Durable returns the value of a key as it would be after a crash.
 	Durable(key string) (value []byte, ok bool, err error)

@@ -2,7 +2,6 @@ package disk
 
 import (
 	"errors"
-	"strconv"
 	"sync"
 
 	"github.com/logmesh/logmesh/internal/engine/state"
@@ -17,25 +16,25 @@ func (d *Store) Keep() (state.Copy, error) {
 	if err := d.db.Flush(); err != nil { // a checkpoint of Pebble lacks what is in memory
 		return nil, err
 	}
-	at, err := d.position()
+	at, _, err := d.look()
 	if err != nil {
 		return nil, err
 	}
-	c := d.copyAt(at)
+	c := d.copyAt(uint64(at.Index))
 	if err := errors.Join(d.fs.RemoveAll(d.in(newCopyName)), d.fs.RemoveAll(d.in(c.name))); err != nil {
 		return nil, err
 	}
 	return c, d.db.Checkpoint(d.in(newCopyName))
 }
 
-// position returns the index of the rows.
-func (d *Store) position() (uint64, error) {
+// look is state.Look for the present rows.
+func (d *Store) look() (at state.Position, settled bool, err error) {
 	rows, err := d.Snapshot()
 	if err != nil {
-		return 0, err
+		return at, false, err
 	}
-	at, _, err := state.Look(rows)
-	return uint64(at.Index), errors.Join(err, rows.Close())
+	at, settled, err = state.Look(rows)
+	return at, settled, errors.Join(err, rows.Close())
 }
 
 // Kept returns the newest copy.
@@ -47,12 +46,12 @@ func (d *Store) Kept() (state.Copy, error) {
 	return d.copyAt(number), nil
 }
 
-func (d *Store) copyAt(index uint64) *copied {
-	return &copied{home: d.home, name: copyPrefix + strconv.FormatUint(index, 10)}
+func (d *Store) copyAt(index uint64) *storedCopy {
+	return &storedCopy{home: d.home, name: dirName(copyPrefix, index)}
 }
 
-// copied is a state.Copy. It opens its database when it is first read.
-type copied struct {
+// storedCopy is a state.Copy. It opens its database when it is first read.
+type storedCopy struct {
 	*home
 	name  string
 	begin sync.Once
@@ -61,7 +60,7 @@ type copied struct {
 	err   error // why it could not be opened
 }
 
-func (c *copied) open() state.Snapshot {
+func (c *storedCopy) open() state.Snapshot {
 	c.begin.Do(func() {
 		if _, err := c.fs.Stat(c.in(c.name)); err != nil { // Keep has made it just now
 			c.err = c.rename(newCopyName, c.name)
@@ -79,13 +78,13 @@ func (c *copied) open() state.Snapshot {
 	return c.rows
 }
 
-func (c *copied) Get(key string) ([]byte, bool) { return c.open().Get(key) }
+func (c *storedCopy) Get(key string) ([]byte, bool) { return c.open().Get(key) }
 
-func (c *copied) Scan(from, to string, reverse bool, yield func(string, []byte) bool) {
+func (c *storedCopy) Scan(from, to string, reverse bool, yield func(string, []byte) bool) {
 	c.open().Scan(from, to, reverse, yield)
 }
 
-func (c *copied) Close() error {
+func (c *storedCopy) Close() error {
 	c.begin.Do(func() { c.err = errClosed })
 	if c.store == nil {
 		return nil
@@ -95,4 +94,4 @@ func (c *copied) Close() error {
 
 var errClosed = errors.New("it is closed")
 
-func (c *copied) Discard() error { return errors.Join(c.Close(), c.remove(c.in(c.name))) }
+func (c *storedCopy) Discard() error { return errors.Join(c.Close(), c.remove(c.in(c.name))) }

@@ -50,7 +50,7 @@ const (
 // options are those of all databases with rows.
 func (d *Store) options() *pebble.Options {
 	opts := &pebble.Options{
-		FS: d.fs, DisableWAL: true, FormatMajorVersion: database.Format, Logger: quiet{d},
+		FS: d.fs, DisableWAL: true, FormatMajorVersion: database.Format, Logger: pebbleLogger{d},
 		MemTableSize: memory.Fit[uint64](memTableBytes), MemTableStopWritesThreshold: 4, CacheSize: memory.Fit[int64](cacheBytes), MaxOpenFiles: d.files,
 		L0CompactionThreshold: 8, L0StopWritesThreshold: 64, LBaseMaxBytes: 256 << 20,
 		CompactionConcurrencyRange: func() (int, int) { return 1, 2 },
@@ -180,9 +180,6 @@ func (d *Store) Commit(writes []state.Write) (err error) {
 	return b.Commit(pebble.NoSync)
 }
 
-// Flush makes all commits durable.
-func (d *Store) Flush() error { return d.db.Flush() }
-
 // StartFlush begins to make all commits durable.
 func (d *Store) StartFlush() error {
 	_, err := d.db.AsyncFlush()
@@ -262,16 +259,16 @@ func (d *Store) Detach() error {
 	return errors.Join(err, newestErr)
 }
 
-// quiet drops Pebble's informational messages. A fatal error is damage.
-type quiet struct{ d *Store }
+// pebbleLogger drops Pebble's informational messages. A fatal error is damage.
+type pebbleLogger struct{ d *Store }
 
-func (quiet) Infof(string, ...any) {}
+func (pebbleLogger) Infof(string, ...any) {}
 
-func (l quiet) Errorf(format string, args ...any) {
+func (l pebbleLogger) Errorf(format string, args ...any) {
 	l.d.log.Warn("the stored rows: the database complains", "err", fmt.Sprintf(format, args...))
 }
 
-func (l quiet) Fatalf(format string, args ...any) {
+func (l pebbleLogger) Fatalf(format string, args ...any) {
 	err := fmt.Errorf(format, args...)
 	for _, a := range args {
 		if cause, ok := a.(error); ok && database.FromSystem(cause) { // the disk is full, for example: what is flushed is whole

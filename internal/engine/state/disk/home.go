@@ -32,16 +32,16 @@ const Dir = "state"
 //	new         a database that is being made
 //	new-copy    a copy that is being made, perhaps at the same time
 //	new-table   a table that is being made
-//	running     which call runs, see running
+//	running     which call runs, see watchdog
 type home struct {
 	fs    *database.FS
 	root  string
 	files int // that a database may keep open
 	log   *slog.Logger
 
-	lock    *pebble.Lock
-	running *running
-	serial  atomic.Uint64 // of the tables that were begun
+	lock     *pebble.Lock
+	watchdog *watchdog
+	serial   atomic.Uint64 // of the tables that were begun
 }
 
 const (
@@ -67,7 +67,7 @@ func openHome(fs vfs.FS, root string, files int, log *slog.Logger) (*home, error
 	if err != nil {
 		return nil, err
 	}
-	if h.running, err = openRunning(h.fs, h.in(runningName)); err != nil {
+	if h.watchdog, err = openWatchdog(h.fs, h.in(runningName)); err != nil {
 		return nil, errors.Join(err, h.lock.Close())
 	}
 	return h, nil
@@ -79,9 +79,12 @@ func readHome(fs vfs.FS, root string) *home {
 	return &home{fs: database.NewFS(database.Unlocked(fs), log), root: root, log: log}
 }
 
-func (h *home) close() error { return errors.Join(h.running.close(), h.lock.Close()) }
+func (h *home) close() error { return errors.Join(h.watchdog.close(), h.lock.Close()) }
 
 func (h *home) in(name string) string { return h.fs.PathJoin(h.root, name) }
+
+// dirName returns the name of a numbered directory. Databases with rows have no prefix.
+func dirName(prefix string, number uint64) string { return prefix + strconv.FormatUint(number, 10) }
 
 // numbers returns the numbers behind a prefix in the names of the home's directories, in order.
 func (h *home) numbers(prefix string) (list []uint64, err error) {
@@ -123,7 +126,7 @@ func (h *home) newest(prefix string) (number uint64, err error) {
 	}
 	last := len(list) - 1
 	for _, n := range list[:last] {
-		err = errors.Join(err, h.remove(h.in(prefix+strconv.FormatUint(n, 10))))
+		err = errors.Join(err, h.remove(h.in(dirName(prefix, n))))
 	}
 	return list[last], err
 }
@@ -164,7 +167,7 @@ func (h *home) openState(log Log) (*state.State, error) {
 		return nil, err
 	}
 	number = max(number, 1)
-	name := strconv.FormatUint(number, 10)
+	name := dirName("", number)
 	why := errMarked
 	if _, err := h.fs.Stat(h.in(name + damagedSuffix)); err != nil {
 		s, err := h.openNumber(number)
@@ -214,12 +217,12 @@ func (h *home) takeBack(s *state.State, number uint64, log Log) (*state.State, e
 	if err != nil {
 		return nil, err
 	}
-	aside := asidePrefix + strconv.FormatUint(list[len(list)-1], 10)
+	aside := dirName(asidePrefix, list[len(list)-1])
 	if err := database.CheckFormat(h.fs, h.in(aside)); err != nil {
 		return nil, err
 	}
 	h.log.Warn("the rows are missing; trying those that were set aside", "dir", h.in(aside))
-	if err := h.rename(aside, strconv.FormatUint(number+1, 10)); err != nil {
+	if err := h.rename(aside, dirName("", number+1)); err != nil {
 		return nil, err
 	}
 	return h.openState(log)
@@ -231,7 +234,7 @@ func (h *home) removeAside(except uint64) error {
 	list, err := h.numbers(asidePrefix)
 	for _, n := range list {
 		if n != except {
-			err = errors.Join(err, h.fs.RemoveAll(h.in(asidePrefix+strconv.FormatUint(n, 10))))
+			err = errors.Join(err, h.fs.RemoveAll(h.in(dirName(asidePrefix, n))))
 		}
 	}
 	return err
@@ -271,15 +274,15 @@ func (l Log) mayLose(why error) error {
 		return nil
 	case l.Alone:
 		return fmt.Errorf("the stored rows cannot be used, and neither the log nor another member has them. Nothing was changed. Restore a backup into another directory: %w", why)
-	case !damaged(why):
+	case !isCorrupt(why):
 		return fmt.Errorf("the stored rows cannot be opened, and the log begins too late to make them again. Nothing was changed. If other members have the state, move these rows aside: %w", why)
 	}
 	return nil
 }
 
-// damaged reports whether rows failed with why because their files have changed. Pebble marks only some of its
+// isCorrupt reports whether rows failed with why because their files have changed. Pebble marks only some of its
 // errors.
-func damaged(why error) bool {
+func isCorrupt(why error) bool {
 	for _, known := range []error{errMarked, errContent, fs.ErrNotExist, io.EOF, io.ErrUnexpectedEOF} {
 		if errors.Is(why, known) {
 			return true
@@ -289,7 +292,7 @@ func damaged(why error) bool {
 }
 
 func (h *home) openNumber(number uint64) (*state.State, error) {
-	store, err := h.openStore(strconv.FormatUint(number, 10), false)
+	store, err := h.openStore(dirName("", number), false)
 	if err != nil {
 		return nil, err
 	}
@@ -309,7 +312,7 @@ func CheckFormat(fs vfs.FS, root string) error {
 		return nil //nolint:nilerr // there are no rows yet
 	}
 	for _, n := range copies {
-		if err := database.CheckFormat(fs, h.in(copyPrefix+strconv.FormatUint(n, 10))); err != nil {
+		if err := database.CheckFormat(fs, h.in(dirName(copyPrefix, n))); err != nil {
 			return err
 		}
 	}
@@ -317,7 +320,7 @@ func CheckFormat(fs vfs.FS, root string) error {
 	if err != nil || len(list) == 0 {
 		return err
 	}
-	name := strconv.FormatUint(list[len(list)-1], 10)
+	name := dirName("", list[len(list)-1])
 	store, err := h.openStore(name, true)
 	if err == nil {
 		return store.db.Close()
@@ -339,7 +342,7 @@ func Look(fs vfs.FS, root string) (at state.Position, settled bool, err error) {
 	if len(list) == 0 {
 		return at, false, errors.New("there are no rows")
 	}
-	name := strconv.FormatUint(list[len(list)-1], 10)
+	name := dirName("", list[len(list)-1])
 	if _, err := fs.Stat(h.in(name + damagedSuffix)); err == nil {
 		return at, false, errors.New("the rows are damaged")
 	}
@@ -347,10 +350,6 @@ func Look(fs vfs.FS, root string) (at state.Position, settled bool, err error) {
 	if err != nil {
 		return at, false, err
 	}
-	rows, err := store.Snapshot()
-	if err == nil {
-		at, settled, err = state.Look(rows)
-		err = errors.Join(err, rows.Close())
-	}
+	at, settled, err = store.look()
 	return at, settled, errors.Join(err, store.db.Close())
 }

@@ -179,13 +179,13 @@ func (in *incoming) Finish() (state.Store, error) {
 	if len(number) > 0 {
 		next = number[len(number)-1] + 1
 	}
-	if err := in.rename(newName, fmt.Sprint(next)); err != nil {
+	if err := in.rename(newName, dirName("", next)); err != nil {
 		return nil, err
 	}
 	if err := in.fs.RemoveAll(in.dir); err != nil {
 		return nil, err
 	}
-	return in.openStore(fmt.Sprint(next), false)
+	return in.openStore(dirName("", next), false)
 }
 
 func (in *incoming) Close() error {

@@ -13,10 +13,10 @@ import (
 	"github.com/logmesh/logmesh/codec"
 )
 
-// running finds calls that end the process. After a start that follows no clean stop, it notes in
+// watchdog finds calls that end the process. After a start that follows no clean stop, it notes in
 // a file which call runs, until watchedCalls have ended well. Otherwise a call costs nothing. The
 // file is not synced: it has to outlive the process, not the machine.
-type running struct {
+type watchdog struct {
 	mu   sync.Mutex
 	file vfs.File // nil: it is closed
 	note note
@@ -40,13 +40,13 @@ type call struct{ Session, Seq uint64 }
 // watchedCalls is how many calls are watched after a crash. A client repeats its call at once.
 const watchedCalls = 100_000
 
-// openRunning opens the file, or makes it.
-func openRunning(fs vfs.FS, name string) (*running, error) {
+// openWatchdog opens the file, or makes it.
+func openWatchdog(fs vfs.FS, name string) (*watchdog, error) {
 	f, err := fs.OpenReadWrite(name, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return nil, err
 	}
-	r := &running{file: f}
+	r := &watchdog{file: f}
 	b := make([]byte, binary.Size(r.note))
 	if _, err := f.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
 		return nil, errors.Join(fmt.Errorf("read %s: %w", name, err), f.Close())
@@ -79,7 +79,7 @@ func openRunning(fs vfs.FS, name string) (*running, error) {
 }
 
 // write notes the running call. A procedure that Close has not waited for may end later: then write does nothing.
-func (r *running) write(c call) error {
+func (r *watchdog) write(c call) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.file == nil {
@@ -89,7 +89,7 @@ func (r *running) write(c call) error {
 }
 
 // store writes the file. The caller holds the lock.
-func (r *running) store(c call) error {
+func (r *watchdog) store(c call) error {
 	n := r.note
 	n.Call = c
 	b, err := binary.Append(nil, binary.LittleEndian, &n)
@@ -100,7 +100,7 @@ func (r *running) store(c call) error {
 }
 
 // close notes a clean stop.
-func (r *running) close() error {
+func (r *watchdog) close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.note.Open = 0
@@ -111,7 +111,7 @@ func (r *running) close() error {
 
 // Begins tells that a call begins. It returns how often the process has ended during it.
 func (d *Store) Begins(session codec.SessionID, seq uint64) (deaths uint64, err error) {
-	r := d.running
+	r := d.watchdog
 	if r.left.Add(-1) < 0 {
 		r.left.Store(0)
 		return 0, nil
@@ -128,8 +128,8 @@ func (d *Store) Begins(session codec.SessionID, seq uint64) (deaths uint64, err 
 
 // Ends tells that no call runs.
 func (d *Store) Ends() error {
-	if !d.running.watches.Swap(false) {
+	if !d.watchdog.watches.Swap(false) {
 		return nil
 	}
-	return d.running.write(call{})
+	return d.watchdog.write(call{})
 }
