@@ -8,8 +8,8 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// look looks through a value before it is encoded.
-type look struct {
+// inspector looks through a value before it is encoded.
+type inspector struct {
 	times  bool // there is a time in an any
 	around map[reference]bool
 }
@@ -21,13 +21,13 @@ type reference struct {
 	size int
 }
 
-// firstReference is the depth from which look compares references. Few values are that deep.
+// firstReference is the depth from which inspector compares references. Few values are that deep.
 const firstReference = 20
 
-// at looks at v, which is nested depth levels deep.
-func (l *look) at(v reflect.Value, depth int) error {
+// inspect looks at v, which is nested depth levels deep.
+func (in *inspector) inspect(v reflect.Value, depth int) error {
 	t := v.Type()
-	if about(t).self {
+	if infoOf(t).self {
 		return nil
 	}
 	if depth > maxNested {
@@ -38,11 +38,11 @@ func (l *look) at(v reflect.Value, depth int) error {
 		if k != reflect.Pointer {
 			r.size = v.Len()
 		}
-		if l.around[r] {
+		if in.around[r] {
 			return fmt.Errorf("the value contains itself: a %v is inside the same %v", t, t)
 		}
-		l.around[r] = true
-		defer delete(l.around, r)
+		in.around[r] = true
+		defer delete(in.around, r)
 	}
 	switch t.Kind() {
 	case reflect.Interface:
@@ -50,49 +50,49 @@ func (l *look) at(v reflect.Value, depth int) error {
 			return nil
 		}
 		v = v.Elem()
-		i := about(v.Type())
+		i := infoOf(v.Type())
 		if i.err != nil {
 			return i.err
 		}
 		if i.keys != nil {
 			return errKey(i.keys)
 		}
-		l.times = l.times || i.times
-		return l.at(v, depth)
+		in.times = in.times || i.times
+		return in.inspect(v, depth)
 	case reflect.Pointer:
 		if v.IsNil() {
 			return nil
 		}
-		return l.at(v.Elem(), depth+1)
+		return in.inspect(v.Elem(), depth+1)
 	case reflect.Slice, reflect.Array:
-		if !about(t.Elem()).loose {
+		if !infoOf(t.Elem()).loose {
 			return nil
 		}
 		for i := range v.Len() {
-			if err := l.at(v.Index(i), depth+1); err != nil {
+			if err := in.inspect(v.Index(i), depth+1); err != nil {
 				return err
 			}
 		}
 	case reflect.Map:
-		if !about(t.Key()).loose && !about(t.Elem()).loose {
+		if !infoOf(t.Key()).loose && !infoOf(t.Elem()).loose {
 			return nil
 		}
 		for k, x := range v.Seq2() {
 			if k.Kind() == reflect.Interface && !k.IsNil() && hasParts(k.Elem().Type()) {
 				return errKey(k.Elem().Type())
 			}
-			if err := l.at(k, depth+1); err != nil {
+			if err := in.inspect(k, depth+1); err != nil {
 				return err
 			}
-			if err := l.at(x, depth+1); err != nil {
+			if err := in.inspect(x, depth+1); err != nil {
 				return err
 			}
 		}
 	case reflect.Struct:
 		for i := range t.NumField() {
 			f := t.Field(i)
-			if (f.IsExported() || f.Anonymous) && tagOf(f) != "-" && about(f.Type).loose {
-				if err := l.at(v.Field(i), depth+1); err != nil {
+			if (f.IsExported() || f.Anonymous) && tagOf(f) != "-" && infoOf(f.Type).loose {
+				if err := in.inspect(v.Field(i), depth+1); err != nil {
 					return err
 				}
 			}
@@ -107,21 +107,18 @@ func errKey(t reflect.Type) error {
 
 // hasParts reports whether CBOR encodes values of a type as a map or list.
 func hasParts(t reflect.Type) bool {
-	for t.Kind() == reflect.Pointer {
-		t = t.Elem()
-	}
-	switch withoutLength(kindText(t)) {
+	switch withoutLength(kindText(indirect(t))) {
 	case "struct", "tuple", "list", "map":
 		return true
 	}
 	return false
 }
 
-// tidy gives the values in each any the types that package encoding/json takes and that people expect:
+// normalize gives the values in each any the types that package encoding/json takes and that people expect:
 // int64 for integers, and map[string]any and map[int64]any for maps with such keys. v can be set.
-func tidy(v reflect.Value) {
+func normalize(v reflect.Value) {
 	t := v.Type()
-	if i := about(t); i.self || !i.open {
+	if i := infoOf(t); i.self || !i.open {
 		return
 	}
 	switch t.Kind() {
@@ -131,19 +128,19 @@ func tidy(v reflect.Value) {
 		}
 	case reflect.Pointer:
 		if !v.IsNil() {
-			tidy(v.Elem())
+			normalize(v.Elem())
 		}
 	case reflect.Slice, reflect.Array:
 		for i := range v.Len() {
-			tidy(v.Index(i))
+			normalize(v.Index(i))
 		}
 	case reflect.Map:
 		for k, x := range v.Seq2() {
 			key, elem := reflect.New(t.Key()).Elem(), reflect.New(t.Elem()).Elem()
 			key.Set(k)
 			elem.Set(x)
-			tidy(key)
-			tidy(elem)
+			normalize(key)
+			normalize(elem)
 			if !key.Equal(k) {
 				v.SetMapIndex(k, reflect.Value{})
 			}
@@ -152,7 +149,7 @@ func tidy(v reflect.Value) {
 	case reflect.Struct:
 		for i := range t.NumField() {
 			if f := v.Field(i); f.CanSet() || t.Field(i).Anonymous && f.Kind() == reflect.Struct {
-				tidy(f)
+				normalize(f)
 			}
 		}
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // CheckType returns an error if values of a type would lose exported fields, or could not be decoded.
-func CheckType(t reflect.Type) error { return about(t).err }
+func CheckType(t reflect.Type) error { return infoOf(t).err }
 
 // info is what the package knows of a type.
 type info struct {
@@ -30,7 +30,7 @@ type info struct {
 // infos has the info of each type: programs create collections all the time.
 var infos sync.Map
 
-func about(t reflect.Type) *info {
+func infoOf(t reflect.Type) *info {
 	if known, ok := infos.Load(t); ok {
 		return known.(*info)
 	}
@@ -162,8 +162,8 @@ func (w *way) check(t reflect.Type) error {
 		if from.Type.Kind() == reflect.Pointer {
 			return fmt.Errorf("%v embeds %v, whose method %s fails without a value: make it a field with a name of its own", t, from.Type, w.name)
 		}
-		for i := range t.NumField() {
-			if f := t.Field(i); f.Name != from.Name && f.IsExported() && tagOf(f) != "-" {
+		for f := range t.Fields() {
+			if f.Name != from.Name && f.IsExported() && tagOf(f) != "-" {
 				return fmt.Errorf("%v would lose its field %s, because it embeds %v, whose method %s encodes the whole struct: make it a field with a name of its own", t, f.Name, from.Type, w.name)
 			}
 		}
@@ -171,7 +171,7 @@ func (w *way) check(t reflect.Type) error {
 			return err
 		}
 	}
-	if !reflect.PointerTo(t).Implements(w.decode) && !comesBack(t) {
+	if !reflect.PointerTo(t).Implements(w.decode) && !roundTrips(t) {
 		return fmt.Errorf("%v has the method %s, but not Un%s, so that its values could not be decoded", t, w.name, "m"+w.name[1:])
 	}
 	return nil
@@ -182,8 +182,7 @@ func (w *way) promotedFrom(t reflect.Type) *reflect.StructField {
 	if t.Kind() != reflect.Struct {
 		return nil
 	}
-	for i := range t.NumField() {
-		f := t.Field(i)
+	for f := range t.Fields() {
 		if !f.Anonymous || !f.Type.Implements(w.encode) && !reflect.PointerTo(f.Type).Implements(w.encode) {
 			continue
 		}
@@ -200,8 +199,8 @@ func (w *way) promotedFrom(t reflect.Type) *reflect.StructField {
 	return nil
 }
 
-// comesBack tries whether a value can be decoded, although its type has no method for it.
-func comesBack(t reflect.Type) (ok bool) {
+// roundTrips tries whether a value can be decoded, although its type has no method for it.
+func roundTrips(t reflect.Type) (ok bool) {
 	defer func() {
 		if recover() != nil {
 			ok = false

@@ -1,6 +1,7 @@
 package value
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"strconv"
@@ -41,6 +42,14 @@ func (i *info) field(key any) *field {
 	return similar
 }
 
+// indirect returns the type behind all pointers.
+func indirect(t reflect.Type) reflect.Type {
+	for t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	return t
+}
+
 func tagOf(f reflect.StructField) string {
 	if tag := f.Tag.Get("cbor"); tag != "" {
 		return tag
@@ -56,16 +65,16 @@ func isArray(t reflect.Type) bool {
 
 // fieldsOf returns the fields of a struct that CBOR encodes. It fails if an exported field would be lost.
 func fieldsOf(t reflect.Type) ([]field, error) {
-	g := gathering{of: t, fields: []field{}, from: map[string]string{}, inside: map[reflect.Type]bool{}}
-	err := g.add(t, "")
-	if err == nil && len(g.fields) == 0 && !g.left && t.NumField() > 0 {
+	c := fieldCollector{of: t, fields: []field{}, from: map[string]string{}, inside: map[reflect.Type]bool{}}
+	err := c.add(t, "")
+	if err == nil && len(c.fields) == 0 && !c.left && t.NumField() > 0 {
 		err = fmt.Errorf("%v has no exported fields, so CBOR encodes nothing of it", t)
 	}
-	return g.fields, err
+	return c.fields, err
 }
 
-// gathering collects the fields of a struct.
-type gathering struct {
+// fieldCollector collects the fields of a struct.
+type fieldCollector struct {
 	of     reflect.Type
 	fields []field
 	from   map[string]string     // the Go names of the fields, by their names in CBOR
@@ -73,13 +82,12 @@ type gathering struct {
 	left   bool                  // a field is left out by its tag
 }
 
-func (g *gathering) add(t reflect.Type, path string) error {
-	if g.inside[t] {
-		return fmt.Errorf("%v embeds %v twice, so that CBOR leaves out its fields: make it a field with a name of its own", g.of, t)
+func (c *fieldCollector) add(t reflect.Type, path string) error {
+	if c.inside[t] {
+		return fmt.Errorf("%v embeds %v twice, so that CBOR leaves out its fields: make it a field with a name of its own", c.of, t)
 	}
-	g.inside[t] = true
-	for i := range t.NumField() {
-		f := t.Field(i)
+	c.inside[t] = true
+	for f := range t.Fields() {
 		if !f.IsExported() && !f.Anonymous {
 			continue
 		}
@@ -88,14 +96,11 @@ func (g *gathering) add(t reflect.Type, path string) error {
 			if f.Tag.Get("cbor") == "" {
 				return fmt.Errorf(`the field %s of %v has the tag json:"-", which CBOR obeys, too: add a cbor tag with a name, or with "-"`, f.Name, t)
 			}
-			g.left = true
+			c.left = true
 			continue
 		}
 		name, options, _ := strings.Cut(tag, ",")
-		elem := f.Type
-		for elem.Kind() == reflect.Pointer {
-			elem = elem.Elem()
-		}
+		elem := indirect(f.Type)
 		if f.Anonymous && !f.IsExported() {
 			if elem.Kind() != reflect.Struct {
 				continue // it is a field that is not exported
@@ -108,19 +113,17 @@ func (g *gathering) add(t reflect.Type, path string) error {
 			if elem == timeType || selfEncoded(elem) {
 				return fmt.Errorf("%v embeds %v, of which CBOR would encode nothing: make it a field with a name of its own", t, f.Type)
 			}
-			if err := g.add(elem, path+f.Name+"."); err != nil {
+			if err := c.add(elem, path+f.Name+"."); err != nil {
 				return err
 			}
 			continue
 		}
-		if name == "" {
-			name = f.Name
+		name = cmp.Or(name, f.Name)
+		if other, taken := c.from[name]; taken {
+			return fmt.Errorf("the fields %s and %s of %v have one name in CBOR, %s, so that one would be lost: give one another cbor tag", other, path+f.Name, c.of, name)
 		}
-		if other, taken := g.from[name]; taken {
-			return fmt.Errorf("the fields %s and %s of %v have one name in CBOR, %s, so that one would be lost: give one another cbor tag", other, path+f.Name, g.of, name)
-		}
-		g.from[name] = path + f.Name
-		g.fields = append(g.fields, field{name, strings.Contains(","+options+",", ",keyasint,"), f.Type})
+		c.from[name] = path + f.Name
+		c.fields = append(c.fields, field{name, strings.Contains(","+options+",", ",keyasint,"), f.Type})
 	}
 	return nil
 }

@@ -60,9 +60,7 @@ var anything = &Form{kind: "any"}
 func FormOf(t reflect.Type) *Form { return formOf(t, map[reflect.Type]*Form{}) }
 
 func formOf(t reflect.Type, known map[reflect.Type]*Form) *Form {
-	for t.Kind() == reflect.Pointer {
-		t = t.Elem()
-	}
+	t = indirect(t)
 	if f := known[t]; f != nil {
 		return f
 	}
@@ -78,11 +76,11 @@ func formOf(t reflect.Type, known map[reflect.Type]*Form) *Form {
 		}
 	case "struct":
 		f.parts = map[string]part{}
-		for _, field := range about(t).fields {
+		for _, field := range infoOf(t).fields {
 			f.parts[field.name] = part{must(plain.Marshal(field.key())), formOf(field.typ, known)}
 		}
 	case "tuple":
-		for _, field := range about(t).fields {
+		for _, field := range infoOf(t).fields {
 			f.tuple = append(f.tuple, formOf(field.typ, known))
 		}
 	}

@@ -11,9 +11,9 @@ import (
 // replace a row whose fields it does not know all. Elements of a list keep theirs if the list has as many
 // elements as before, or if nothing else in them has changed.
 func Keep(t reflect.Type, before, now []byte) ([]byte, error) {
-	var k keeping
-	data := k.merge(t, before, now)
-	return data, k.err
+	var m merger
+	data := m.merge(t, before, now)
+	return data, m.err
 }
 
 // HasUnknown reports whether an encoded value has fields that t lacks.
@@ -21,35 +21,33 @@ func HasUnknown(t reflect.Type, data []byte) bool {
 	return strict.Unmarshal(data, reflect.New(t).Interface()) != nil && lenient.Unmarshal(data, reflect.New(t).Interface()) == nil
 }
 
-type keeping struct{ err error }
+type merger struct{ err error }
 
 // encode returns the encoding of parts, or now after an error.
-func (k *keeping) encode(parts any, now []byte) []byte {
+func (m *merger) encode(parts any, now []byte) []byte {
 	data, err := plain.Marshal(parts)
 	if err != nil {
-		k.err = err
+		m.err = err
 		return now
 	}
 	return data
 }
 
-func (k *keeping) merge(t reflect.Type, before, now cbor.RawMessage) cbor.RawMessage {
-	for t.Kind() == reflect.Pointer {
-		t = t.Elem()
-	}
+func (m *merger) merge(t reflect.Type, before, now cbor.RawMessage) cbor.RawMessage {
+	t = indirect(t)
 	if slices.Equal(before, now) || t == timeType || selfEncoded(t) {
 		return now
 	}
 	switch t.Kind() {
 	case reflect.Struct, reflect.Map:
-		return k.object(t, before, now)
+		return m.object(t, before, now)
 	case reflect.Slice, reflect.Array:
-		return k.list(t, before, now)
+		return m.list(t, before, now)
 	}
 	return now
 }
 
-func (k *keeping) object(t reflect.Type, before, now cbor.RawMessage) cbor.RawMessage {
+func (m *merger) object(t reflect.Type, before, now cbor.RawMessage) cbor.RawMessage {
 	var old, parts map[any]cbor.RawMessage
 	if lenient.Unmarshal(before, &old) != nil || lenient.Unmarshal(now, &parts) != nil || parts == nil {
 		return now // one of them is null, or an array
@@ -57,11 +55,11 @@ func (k *keeping) object(t reflect.Type, before, now cbor.RawMessage) cbor.RawMe
 	for name, data := range old {
 		if t.Kind() == reflect.Map {
 			if part, has := parts[name]; has {
-				parts[name] = k.merge(t.Elem(), data, part)
+				parts[name] = m.merge(t.Elem(), data, part)
 			}
 			continue
 		}
-		f := about(t).field(name)
+		f := infoOf(t).field(name)
 		if f == nil {
 			parts[name] = data
 			continue
@@ -70,16 +68,16 @@ func (k *keeping) object(t reflect.Type, before, now cbor.RawMessage) cbor.RawMe
 		if !has && f.typ.Kind() == reflect.Struct && f.typ != timeType && !selfEncoded(f.typ) { // left out, because it is zero
 			part = emptyMap
 		}
-		if part = k.merge(f.typ, data, part); len(part) > 0 && (has || len(part) > 1) {
+		if part = m.merge(f.typ, data, part); len(part) > 0 && (has || len(part) > 1) {
 			parts[f.key()] = part
 		}
 	}
-	return k.encode(parts, now)
+	return m.encode(parts, now)
 }
 
 var emptyMap = cbor.RawMessage{0xa0}
 
-func (k *keeping) list(t reflect.Type, before, now cbor.RawMessage) cbor.RawMessage {
+func (m *merger) list(t reflect.Type, before, now cbor.RawMessage) cbor.RawMessage {
 	var old, parts []cbor.RawMessage
 	if t.Elem().Kind() == reflect.Uint8 || lenient.Unmarshal(before, &old) != nil || lenient.Unmarshal(now, &parts) != nil || parts == nil {
 		return now
@@ -101,10 +99,10 @@ func (k *keeping) list(t reflect.Type, before, now cbor.RawMessage) cbor.RawMess
 	}
 	for i, part := range parts {
 		if from[i] < 0 && len(old) == len(parts) && !slices.Contains(from, i) {
-			parts[i] = k.merge(t.Elem(), old[i], part)
+			parts[i] = m.merge(t.Elem(), old[i], part)
 		}
 	}
-	return k.encode(parts, now)
+	return m.encode(parts, now)
 }
 
 // knownOf returns the encoding of what a program with the type t knows of a value.

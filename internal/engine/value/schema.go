@@ -43,11 +43,9 @@ func Describe(keys []reflect.Type, value reflect.Type) *Schema {
 		t      reflect.Type
 		around map[reflect.Type]string // the paths of the structs around it
 	}
-	for next := []part{{"", value, nil}}; len(next) > 0; next = next[1:] { // short paths first
+	for next := []part{{"", value, map[reflect.Type]string{}}}; len(next) > 0; next = next[1:] { // short paths first
 		p := next[0]
-		for p.t.Kind() == reflect.Pointer {
-			p.t = p.t.Elem()
-		}
+		p.t = indirect(p.t)
 		kind := kindText(p.t)
 		switch withoutLength(kind) {
 		case "list", "map":
@@ -57,7 +55,7 @@ func Describe(keys []reflect.Type, value reflect.Type) *Schema {
 				kind = "=" + at
 				break
 			}
-			fields := about(p.t).fields
+			fields := infoOf(p.t).fields
 			if len(s.Fields)+len(next)+len(fields) > maxFields {
 				if hashes[p.t] == "" {
 					hashes[p.t] = hashOf(p.t)
@@ -66,9 +64,6 @@ func Describe(keys []reflect.Type, value reflect.Type) *Schema {
 				break
 			}
 			around := maps.Clone(p.around)
-			if around == nil {
-				around = map[reflect.Type]string{}
-			}
 			around[p.t] = p.path
 			for i, f := range fields {
 				name := escape.Replace(f.name)
@@ -89,7 +84,7 @@ func hashOf(t reflect.Type) string {
 	h := sha256.New()
 	for i := 0; i < len(types); i++ {
 		t := types[i]
-		fields := about(t).fields
+		fields := infoOf(t).fields
 		if kind := withoutLength(kindText(t)); kind == "list" || kind == "map" || kind == "ptr" {
 			fields = []field{{typ: t.Elem()}}
 		}
@@ -116,8 +111,8 @@ func keyText(t reflect.Type) string {
 		return "[" + strconv.Itoa(t.Len()) + "]" + keyText(t.Elem())
 	case t.Kind() == reflect.Struct:
 		var fields []string
-		for i := range t.NumField() {
-			fields = append(fields, t.Field(i).Name+" "+keyText(t.Field(i).Type))
+		for f := range t.Fields() {
+			fields = append(fields, f.Name+" "+keyText(f.Type))
 		}
 		return "{" + strings.Join(fields, ",") + "}"
 	}

@@ -51,12 +51,12 @@ func must[T any](x T, err error) T {
 func Encode[T any](x T) (data []byte, err error) {
 	defer recovered(&err, "encode")
 	mode := plain
-	if about(reflect.TypeFor[T]()).loose {
-		l := look{around: map[reference]bool{}}
-		if err := l.at(reflect.ValueOf(&x).Elem(), 0); err != nil {
+	if infoOf(reflect.TypeFor[T]()).loose {
+		in := inspector{around: map[reference]bool{}}
+		if err := in.inspect(reflect.ValueOf(&x).Elem(), 0); err != nil {
 			return nil, err
 		}
-		if l.times {
+		if in.times {
 			mode = marked
 		}
 	}
@@ -74,8 +74,8 @@ func decode(mode cbor.DecMode, data []byte, x any) (err error) {
 	if err := mode.Unmarshal(data, x); err != nil {
 		return nameField(mode, data, reflect.TypeOf(x).Elem(), err)
 	}
-	if v := reflect.ValueOf(x).Elem(); about(v.Type()).open {
-		tidy(v)
+	if v := reflect.ValueOf(x).Elem(); infoOf(v.Type()).open {
+		normalize(v)
 	}
 	return nil
 }
@@ -83,11 +83,11 @@ func decode(mode cbor.DecMode, data []byte, x any) (err error) {
 // nameField returns an error with the name of the field that cannot be decoded.
 func nameField(mode cbor.DecMode, data []byte, t reflect.Type, err error) error {
 	parts := map[any]cbor.RawMessage{}
-	if info := about(t); info.fields == nil || lenient.Unmarshal(data, &parts) != nil {
+	if info := infoOf(t); info.fields == nil || lenient.Unmarshal(data, &parts) != nil {
 		return err
 	}
 	for name, part := range parts {
-		f := about(t).field(name)
+		f := infoOf(t).field(name)
 		if f == nil {
 			if mode == strict {
 				return fmt.Errorf("this program does not know the field %v: %w", name, err)
