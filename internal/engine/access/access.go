@@ -5,6 +5,7 @@ package access
 
 import (
 	"crypto/ed25519"
+	"iter"
 	"reflect"
 	"slices"
 	"time"
@@ -49,14 +50,14 @@ type table[K, V any] string
 const (
 	invitations table[string, Invitation]             = "invitations"
 	admissions  table[admission, codec.Grant]         = "admissions"
-	returns     table[string, returning]              = "returns"
+	returns     table[string, returnRow]              = "returns"
 	tokens      table[string, Token]                  = "tokens"
 	changes     table[changeKey, status.AccessChange] = "changes"
 )
 
 type admission struct{ Invitation, Peer string }
 
-type returning struct {
+type returnRow struct {
 	RaftID codec.RaftID // under which it was removed
 	Grant  codec.Grant
 	Until  time.Time
@@ -89,20 +90,22 @@ func (t table[K, V]) set(tx *state.Tx, k K, v V, expires time.Duration) {
 	tx.Set(t.key(k), data, expires)
 }
 
-// all calls yield for the rows whose keys begin like from, until it returns false.
-func (t table[K, V]) all(tx *state.Tx, from string, yield func(k K, v V) bool) {
-	tx.Scan(from, state.End(from), false, func(key string, data []byte) bool {
-		var k K
-		var v V
-		if _, err := state.ParseKey(key[len(t.prefix()):], reflect.ValueOf(&k).Elem()); err != nil || value.DecodeKnown(data, &v) != nil {
-			return true
-		}
-		return yield(k, v)
-	})
+// all iterates over the rows whose keys begin like from.
+func (t table[K, V]) all(tx *state.Tx, from string) iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) {
+		tx.Scan(from, state.End(from), false, func(key string, data []byte) bool {
+			var k K
+			var v V
+			if _, err := state.ParseKey(key[len(t.prefix()):], reflect.ValueOf(&k).Elem()); err != nil || value.DecodeKnown(data, &v) != nil {
+				return true
+			}
+			return yield(k, v)
+		})
+	}
 }
 
-// left returns the time until a moment, as an expiry of rows.
-func left(tx *state.Tx, until time.Time) time.Duration {
+// timeUntil returns the time until a moment, as an expiry of rows.
+func timeUntil(tx *state.Tx, until time.Time) time.Duration {
 	if until.IsZero() {
 		return 0
 	}
@@ -111,14 +114,19 @@ func left(tx *state.Tx, until time.Time) time.Duration {
 
 // Invite adds an invitation.
 func Invite(tx *state.Tx, i Invitation) {
-	i.forget(tx) // those from before a recovery
-	invitations.set(tx, i.Name, i, left(tx, i.Until))
+	clearAdmissions(tx, i.Name) // those from before a recovery
+	invitations.set(tx, i.Name, i, timeUntil(tx, i.Until))
 }
 
-// forget deletes the admissions by the invitation.
-func (i *Invitation) forget(tx *state.Tx) {
-	of := string(state.AppendKey([]byte(admissions.prefix()), reflect.ValueOf(i.Name)))
-	tx.Clear(of, state.End(of))
+// admissionsBy returns the prefix of the admissions by an invitation.
+func admissionsBy(invitation string) string {
+	return string(state.AppendKey([]byte(admissions.prefix()), reflect.ValueOf(invitation)))
+}
+
+// clearAdmissions deletes the admissions by an invitation.
+func clearAdmissions(tx *state.Tx, invitation string) {
+	prefix := admissionsBy(invitation)
+	tx.Clear(prefix, state.End(prefix))
 }
 
 // Taken reports whether an invitation or a token has a name.
@@ -129,12 +137,11 @@ func Taken(tx *state.Tx, log codec.LogID, name string) bool {
 
 // Invitations lists the invitations that are valid in a log, by name.
 func Invitations(tx *state.Tx, log codec.LogID) (all []Invitation) {
-	invitations.all(tx, invitations.prefix(), func(_ string, i Invitation) bool {
+	for _, i := range invitations.all(tx, invitations.prefix()) {
 		if i.Log == log {
 			all = append(all, i)
 		}
-		return true
-	})
+	}
 	return all
 }
 
@@ -164,10 +171,9 @@ func (i *Invitation) Full(tx *state.Tx) bool { return i.Nodes != Any && i.Used(t
 
 // Used returns how many nodes the invitation has admitted.
 func (i *Invitation) Used(tx *state.Tx) (n int) {
-	admissions.all(tx, string(state.AppendKey([]byte(admissions.prefix()), reflect.ValueOf(i.Name))), func(admission, codec.Grant) bool {
+	for range admissions.all(tx, admissionsBy(i.Name)) {
 		n++
-		return true
-	})
+	}
 	return n
 }
 
@@ -178,7 +184,7 @@ const admissionTime = time.Hour
 func (i *Invitation) Admit(tx *state.Tx, peer codec.PeerID, ephemeral bool) {
 	expires := admissionTime
 	if i.Nodes != Any {
-		expires = left(tx, i.Until)
+		expires = timeUntil(tx, i.Until)
 	}
 	grant := codec.Grant{Right: i.Right, Invitation: i.Name, Ephemeral: ephemeral || i.Ephemeral}
 	if i.For != 0 {
@@ -192,7 +198,7 @@ func SetRight(tx *state.Tx, peer codec.PeerID, g codec.Grant) {
 	KeepOut(tx, peer)
 	i, ok := Find(tx, g.Invitation)
 	if _, admitted := i.Admitted(tx, peer); ok && (admitted || i.Nodes == Any) { // another invitation of that name has other nodes
-		admissions.set(tx, admission{i.Name, string(peer)}, g, left(tx, i.Until))
+		admissions.set(tx, admission{i.Name, string(peer)}, g, timeUntil(tx, i.Until))
 	}
 }
 
@@ -206,14 +212,13 @@ func Exclude(tx *state.Tx, m codec.Member) {
 func Close(tx *state.Tx, name string) (found bool) {
 	_, found = tx.Get(invitations.key(name))
 	tx.Delete(invitations.key(name))
-	(&Invitation{Name: name}).forget(tx)
-	returns.all(tx, returns.prefix(), func(peer string, r returning) bool {
+	clearAdmissions(tx, name)
+	for peer, r := range returns.all(tx, returns.prefix()) {
 		if r.Grant.Invitation == name {
 			found = true
 			KeepOut(tx, codec.PeerID(peer))
 		}
-		return true
-	})
+	}
 	return found
 }
 
@@ -232,18 +237,17 @@ type Return struct {
 
 // Returns lists the members that left a log, or were removed because they were away, and may join again.
 func Returns(tx *state.Tx, log codec.LogID) (all []Return) {
-	returns.all(tx, returns.prefix(), func(peer string, r returning) bool {
+	for peer, r := range returns.all(tx, returns.prefix()) {
 		if r.Log == log {
 			all = append(all, Return{codec.PeerID(peer), r.RaftID, r.Grant, r.Until})
 		}
-		return true
-	})
+	}
 	return all
 }
 
 // LetReturn allows a member that is about to be removed, but not by an operator, to join again with its right.
 func LetReturn(tx *state.Tx, log codec.LogID, m codec.Member) {
-	returns.set(tx, string(m.Peer), returning{RaftID: m.RaftID, Grant: m.Granted(), Until: tx.Now.Add(returnTime), Log: log}, returnTime)
+	returns.set(tx, string(m.Peer), returnRow{RaftID: m.RaftID, Grant: m.Granted(), Until: tx.Now.Add(returnTime), Log: log}, returnTime)
 }
 
 // HasReturn reports whether LetReturn was called lately for a member, with its present raft id and right.

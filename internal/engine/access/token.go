@@ -24,7 +24,7 @@ func tokenKey(secret string) string {
 
 // AddToken adds a token.
 func AddToken(tx *state.Tx, secret string, t Token) {
-	tokens.set(tx, tokenKey(secret), t, left(tx, t.Until))
+	tokens.set(tx, tokenKey(secret), t, timeUntil(tx, t.Until))
 }
 
 // FindToken returns a token that is valid in a log.
@@ -38,24 +38,22 @@ func FindToken(tx *state.Tx, log codec.LogID, secret string) (t Token, ok bool) 
 
 // Tokens lists the tokens that are valid in a log.
 func Tokens(tx *state.Tx, log codec.LogID) (all []Token) {
-	tokens.all(tx, tokens.prefix(), func(_ string, t Token) bool {
+	for _, t := range tokens.all(tx, tokens.prefix()) {
 		if t.Log == log {
 			all = append(all, t)
 		}
-		return true
-	})
+	}
 	return all
 }
 
 // DropToken deletes the tokens with a name. It returns false if there is none.
 func DropToken(tx *state.Tx, name string) (found bool) {
-	tokens.all(tx, tokens.prefix(), func(key string, t Token) bool {
+	for key, t := range tokens.all(tx, tokens.prefix()) {
 		if t.Name == name {
 			tx.Delete(tokens.key(key))
 			found = true
 		}
-		return true
-	})
+	}
 	return found
 }
 
