@@ -14,9 +14,9 @@ const (
 	// hold is the lease of a lock, and of a job without QueueOptions: it is lost when its holder has not renewed it for
 	// this long.
 	hold = 10 * time.Second
-	// suspended is by how much the clocks of a process may differ. They part when the machine
+	// maxClockDrift is by how much the clocks of a process may differ. They part when the machine
 	// is suspended: the monotonic clock then stands still.
-	suspended = time.Second
+	maxClockDrift = time.Second
 )
 
 // ErrLost means that the caller no longer holds the lock or job.
@@ -145,7 +145,7 @@ func (l *lease) keep(ctx context.Context, lose context.CancelCauseFunc) {
 		case <-tick.C:
 		}
 		sent := time.Now()
-		if wall := sent.Round(0).Sub(l.asked.Round(0)); wall-sent.Sub(l.asked) > suspended && wall > safe {
+		if wall := sent.Round(0).Sub(l.asked.Round(0)); wall-sent.Sub(l.asked) > maxClockDrift && wall > safe {
 			lose(ErrLost)
 			return
 		}

@@ -22,7 +22,7 @@ type ends struct{ First, Next int64 }
 func NewList[T any](m *machine.Machine, name string, of ...any) *List[T] {
 	t := newTable(m, name, of)
 	l := &List[T]{mapAt[bool, ends](t, mainPart), mapAt[int64, T](t, secondPart)}
-	l.rows.schema = &described{in: t, part: secondPart, own: of, keys: []reflect.Type{reflect.TypeFor[int64]()}, of: reflect.TypeFor[T]()}
+	l.rows.schema = &rowSchema{in: t, part: secondPart, own: of, keys: []reflect.Type{reflect.TypeFor[int64]()}, of: reflect.TypeFor[T]()}
 	return l
 }
 

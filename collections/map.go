@@ -15,7 +15,7 @@ import (
 type Map[K comparable, V any] struct {
 	table
 	from, to string     // the range of its rows
-	schema   *described // nil: the rows are those of another collection
+	schema   *rowSchema // nil: the rows are those of another collection
 
 	indexes []func(tx *machine.Tx, k K, before, now *V, d time.Duration)
 	cleared []func(tx *machine.Tx)
@@ -26,7 +26,7 @@ func NewMap[K comparable, V any](m *machine.Machine, name string, of ...any) *Ma
 	checkKey(name, reflect.TypeFor[K]())
 	t := newTable(m, name, of)
 	rows := mapAt[K, V](t, mainPart)
-	rows.schema = &described{in: t, part: mainPart, own: of, keys: []reflect.Type{reflect.TypeFor[K]()}, of: reflect.TypeFor[V]()}
+	rows.schema = &rowSchema{in: t, part: mainPart, own: of, keys: []reflect.Type{reflect.TypeFor[K]()}, of: reflect.TypeFor[V]()}
 	return rows
 }
 
@@ -56,7 +56,7 @@ func (m *Map[K, V]) decode(tx *state.Tx, key string, data []byte) (x V) {
 		decode = value.Decode
 	}
 	if err := decode(data, &x); err != nil {
-		older(tx, "%s: row %v cannot be read as %T: %w", m.name, m.parse(tx, key), x, err)
+		failOlder(tx, "%s: row %v cannot be read as %T: %w", m.name, m.parse(tx, key), x, err)
 	}
 	return x
 }
@@ -86,8 +86,8 @@ func (m *Map[K, V]) set(tx *machine.Tx, k K, x V, d time.Duration) {
 	if err != nil {
 		fail(t, "%s: row %v: %w", m.name, k, err)
 	}
-	if m.schema != nil && m.schema.agree(t, m.name, func() bool { return m.empty(t) }) {
-		data = m.schema.keep(t, m.name, key, data)
+	if m.schema != nil && m.schema.reconcile(t, func() bool { return m.empty(t) }) {
+		data = m.schema.keep(t, key, data)
 	}
 	m.reindex(tx, k, &x, data, d)
 	t.Set(key, data, d)
@@ -111,20 +111,20 @@ func (m *Map[K, V]) reindex(tx *machine.Tx, k K, now *V, data []byte, d time.Dur
 	}
 	t, key := m.tx(tx), m.key(k)
 	k = m.parse(t, key)
-	if x := decoded[V](data); x != nil {
+	if x := decodeOrNil[V](data); x != nil {
 		now = x
 	}
 	var before *V // nil also if it cannot be read: then a row of an index stays, which Index.Get passes over
 	if data, ok := t.Get(key); ok {
-		before = decoded[V](data)
+		before = decodeOrNil[V](data)
 	}
 	for _, update := range m.indexes {
 		update(tx, k, before, now, d)
 	}
 }
 
-// decoded returns nil if data are not a V.
-func decoded[V any](data []byte) *V {
+// decodeOrNil returns nil if data are not a V.
+func decodeOrNil[V any](data []byte) *V {
 	x := new(V)
 	if value.DecodeKnown(data, x) != nil {
 		return nil

@@ -19,7 +19,7 @@ func NewPriorityQueue[K, P comparable](m *machine.Machine, name string, of ...an
 	checkKey(name, reflect.TypeFor[indexKey[P, K]]())
 	t := newTable(m, name, of)
 	q := &PriorityQueue[K, P]{mapAt[K, P](t, mainPart), mapAt[indexKey[P, K], struct{}](t, secondPart)}
-	q.of.schema = &described{in: t, part: mainPart, own: of, keys: []reflect.Type{reflect.TypeFor[K](), reflect.TypeFor[P]()}, of: reflect.TypeFor[P]()}
+	q.of.schema = &rowSchema{in: t, part: mainPart, own: of, keys: []reflect.Type{reflect.TypeFor[K](), reflect.TypeFor[P]()}, of: reflect.TypeFor[P]()}
 	return q
 }
 

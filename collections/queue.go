@@ -18,7 +18,7 @@ import (
 // another worker gets the job.
 type Queue[T any] struct {
 	q       *queue
-	schema  *described // of the jobs' values
+	schema  *rowSchema // of the jobs' values
 	options QueueOptions
 }
 
@@ -76,7 +76,7 @@ func NewQueue[T any](m *machine.Machine, name string, of ...any) *Queue[T] {
 	checkValue[T](t.name)
 	return &Queue[T]{
 		q:       queueAt(t),
-		schema:  &described{in: t, part: mainPart, own: of, keys: []reflect.Type{reflect.TypeFor[string]()}, of: reflect.TypeFor[T]()},
+		schema:  &rowSchema{in: t, part: mainPart, own: of, keys: []reflect.Type{reflect.TypeFor[string]()}, of: reflect.TypeFor[T]()},
 		options: QueueOptions{Lease: hold},
 	}
 }
@@ -134,8 +134,8 @@ type taken struct {
 	Lease time.Duration `cbor:",omitzero"` // 0: the caller has asked for none, or the leader runs commit a8dd3db; then it is hold
 }
 
-// clocksDiffer is by how much the clocks of members may differ without a delay of jobs.
-const clocksDiffer = time.Minute
+// maxClockSkew is by how much the clocks of members may differ without a delay of jobs.
+const maxClockSkew = time.Minute
 
 // jobPatience is how long a job waits for the node whose workers have waited longest.
 const jobPatience = 100 * time.Millisecond
@@ -148,7 +148,7 @@ var (
 			// Only the expiry of the alarm counts, because clocks of members differ. So a job
 			// behind one that waits may be ready.
 			if _, waits := q.alarms.Get(tx, k); waits {
-				if k.By.After(tx.Now().Add(clocksDiffer)) {
+				if k.By.After(tx.Now().Add(maxClockSkew)) {
 					break
 				}
 				continue
@@ -196,7 +196,7 @@ var (
 	})
 )
 
-var added atomic.Uint64
+var jobCounter atomic.Uint64
 
 // Add adds a job. It writes two rows and reads none.
 func (q *Queue[T]) Add(tx *machine.Tx, x T) { q.AddAt(tx, x, tx.Now()) }
@@ -220,8 +220,8 @@ func (q *Queue[T]) enqueue(tx *machine.Tx, x T, at time.Time) (id string) {
 	if err != nil {
 		fail(t, "%s: %w", q.q.name, err)
 	}
-	q.schema.agree(t, q.q.name, func() bool { return q.q.jobs.empty(t) && q.q.dead.empty(t) })
-	id = fmt.Sprintf("%012x%s", added.Add(1), rand.Text()[:13]) // keeps the order within a transaction
+	q.schema.reconcile(t, func() bool { return q.q.jobs.empty(t) && q.q.dead.empty(t) })
+	id = fmt.Sprintf("%012x%s", jobCounter.Add(1), rand.Text()[:13]) // keeps the order within a transaction
 	q.q.add(tx, id, job{At: at, Value: data})
 	return id
 }

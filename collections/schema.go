@@ -46,8 +46,8 @@ func rowTypeOf(of reflect.Type, keys []reflect.Type) *rowType {
 	return r
 }
 
-// described is a range of rows with a schema. Its first write finds out the fields that have no comment here.
-type described struct {
+// rowSchema is a range of rows with a schema. Its first write finds out the fields that have no comment here.
+type rowSchema struct {
 	in   table
 	part byte
 	own  []any          // the collection's own keys
@@ -61,7 +61,7 @@ type described struct {
 
 // find finds the type of the rows and the row of their schema. Programs create collections all the time, and only read
 // most of them.
-func (d *described) find() {
+func (d *rowSchema) find() {
 	machine, name, _, err := state.ParsePrefix(d.in.base)
 	if err != nil {
 		panic("collections: " + err.Error()) // it was made by state.Prefix
@@ -74,9 +74,9 @@ func (d *described) find() {
 	d.row = state.SchemaKey(machine, name, d.part, byte(len(d.own)))
 }
 
-// agree makes sure that the stored schema has all fields of the program, and returns whether rows may have
+// reconcile makes sure that the stored schema has all fields of the program, and returns whether rows may have
 // others. empty reports whether there are no rows.
-func (d *described) agree(tx *state.Tx, name string, empty func() bool) (lacks bool) {
+func (d *rowSchema) reconcile(tx *state.Tx, empty func() bool) (lacks bool) {
 	d.once.Do(d.find)
 	stored, ok := tx.Schema(d.row)
 	if stored == d.text {
@@ -86,10 +86,10 @@ func (d *described) agree(tx *state.Tx, name string, empty func() bool) (lacks b
 		tx.Set(d.row, []byte(d.text), 0)
 		return false
 	}
-	c := d.compare(tx, name, stored)
+	c := d.compare(tx, stored)
 	if c.Changed != "" && len(d.own) == 0 { // collections with keys of their own may have different types
 		if !empty() {
-			older(tx, "%s: %s: give the new field another name", name, c.Changed)
+			failOlder(tx, "%s: %s: give the new field another name", d.in.name, c.Changed)
 		}
 		tx.Set(d.row, []byte(d.text), 0)
 		return false
@@ -100,13 +100,13 @@ func (d *described) agree(tx *state.Tx, name string, empty func() bool) (lacks b
 	return c.Lacks || c.Changed != ""
 }
 
-func (d *described) compare(tx *state.Tx, name, stored string) *comparison {
+func (d *rowSchema) compare(tx *state.Tx, stored string) *comparison {
 	if known, ok := d.compared.Load(d.row); ok && known.(*comparison).stored == stored {
 		return known.(*comparison)
 	}
 	schema, err := value.ParseSchema([]byte(stored))
 	if err != nil {
-		fail(tx, "%s: the description of its rows cannot be read: %w", name, err)
+		fail(tx, "%s: the description of its rows cannot be read: %w", d.in.name, err)
 	}
 	c := &comparison{stored, schema.Compare(d.schema)}
 	d.compared.Store(d.row, c)
@@ -114,17 +114,17 @@ func (d *described) compare(tx *state.Tx, name, stored string) *comparison {
 }
 
 // keep returns the encoded value now with the fields that the row under key has and the program lacks.
-func (d *described) keep(tx *state.Tx, name, key string, now []byte) []byte {
+func (d *rowSchema) keep(tx *state.Tx, key string, now []byte) []byte {
 	before, ok := tx.Get(key)
 	if !ok {
 		return now
 	}
 	if tx.Exact && value.HasUnknown(d.of, before) {
-		older(tx, "%s: a row has fields that this program lacks", name)
+		failOlder(tx, "%s: a row has fields that this program lacks", d.in.name)
 	}
 	data, err := value.Keep(d.of, before, now)
 	if err != nil {
-		fail(tx, "%s: keep the fields that this program lacks: %w", name, err)
+		fail(tx, "%s: keep the fields that this program lacks: %w", d.in.name, err)
 	}
 	return data
 }
@@ -138,7 +138,7 @@ func (d *described) keep(tx *state.Tx, name, key string, now []byte) []byte {
 // by mistake.
 func (m *Map[K, V]) Trim(ctx context.Context, h machine.Host, fields ...string) error {
 	m.schema.once.Do(m.schema.find)
-	err := h.View(ctx, func(v machine.View) error { return m.schema.confirm(m.tx(v), m.name, fields) })
+	err := h.View(ctx, func(v machine.View) error { return m.schema.confirm(m.tx(v), fields) })
 	if err != nil || len(fields) == 0 {
 		return err
 	}
@@ -147,7 +147,7 @@ func (m *Map[K, V]) Trim(ctx context.Context, h machine.Host, fields ...string) 
 		var x V
 		err := value.DecodeKnown(data, &x)
 		if err != nil {
-			older(t, "%s: a row cannot be read as %T: %w", m.name, x, err)
+			failOlder(t, "%s: a row cannot be read as %T: %w", m.name, x, err)
 		}
 		known, err := value.Encode(x)
 		if err != nil {
@@ -168,17 +168,17 @@ func (m *Map[K, V]) Trim(ctx context.Context, h machine.Host, fields ...string) 
 }
 
 // confirm returns an error unless the program lacks exactly these fields.
-func (d *described) confirm(tx *state.Tx, name string, fields []string) error {
+func (d *rowSchema) confirm(tx *state.Tx, fields []string) error {
 	stored, _ := tx.Schema(d.row)
 	if stored == "" {
 		return nil // a8dd3db wrote no schemas
 	}
 	schema, err := value.ParseSchema([]byte(stored))
 	if err != nil {
-		return fmt.Errorf("%s: the description of its rows cannot be read: %w", name, err)
+		return fmt.Errorf("%s: the description of its rows cannot be read: %w", d.in.name, err)
 	}
 	if missing := schema.Missing(d.schema); !slices.Equal(missing, slices.Sorted(slices.Values(fields))) {
-		return fmt.Errorf("%s: this program lacks the fields %q of the rows, and Trim was called for %q: nothing was removed", name, missing, fields)
+		return fmt.Errorf("%s: this program lacks the fields %q of the rows, and Trim was called for %q: nothing was removed", d.in.name, missing, fields)
 	}
 	return nil
 }

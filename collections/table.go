@@ -11,9 +11,9 @@ import (
 
 func fail(tx *state.Tx, format string, args ...any) { tx.Fail(fmt.Errorf(format, args...)) }
 
-// older is like fail, if another version of the program may be able to do it. A procedure then runs on its
+// failOlder is like fail, if another version of the program may be able to do it. A procedure then runs on its
 // caller's node.
-func older(tx *state.Tx, format string, args ...any) {
+func failOlder(tx *state.Tx, format string, args ...any) {
 	if tx.Exact {
 		format, args = format+": %w", append(args, state.ErrOlder)
 	}
