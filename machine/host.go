@@ -110,9 +110,6 @@ func (h *host) Watch(ctx context.Context, f func(View) error) error {
 	}
 	for {
 		tx, version, err := run()
-		if tx == nil {
-			return err
-		}
 		if err != nil && !errors.Is(err, NotYet) {
 			return err
 		}
@@ -125,7 +122,7 @@ func (h *host) Watch(ctx context.Context, f func(View) error) error {
 func (h *host) Call(ctx context.Context, procedure string, argument []byte) ([]byte, error) {
 	around, writes := nested(), (*state.Tx)(nil)
 	if around != nil {
-		if tx, _, result, err := h.rehearse(procedure, argument, nil); err == nil && result == state.ResultOK {
+		if tx, _, result, err := h.dryRun(procedure, argument, nil); err == nil && result == state.ResultOK {
 			writes = tx // otherwise it is unknown what the procedure writes
 		}
 		if err := around.refuse(h, writes); err != nil {
@@ -158,9 +155,9 @@ func (h *host) ask(ctx context.Context, request []byte) (state.Outcome, error) {
 	return h.Execute(ctx, request)
 }
 
-// rehearse runs a procedure on this node's rows, without writing. tx is nil if this node does not know the procedure, or
+// dryRun runs a procedure on this node's rows, without writing. tx is nil if this node does not know the procedure, or
 // has failed.
-func (h *host) rehearse(procedure string, argument []byte, reads *state.Reads) (tx *state.Tx, version uint64, result state.Result, err error) {
+func (h *host) dryRun(procedure string, argument []byte, reads *state.Reads) (tx *state.Tx, version uint64, result state.Result, err error) {
 	run := h.Machines().Procedures[procedure]
 	if run == nil {
 		return nil, 0, result, nil
@@ -243,7 +240,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 // had to wait for that.
 func (h *host) waitFor(ctx context.Context, procedure string, argument []byte) (waited bool, err error) {
 	for ; ; waited = true {
-		tx, version, result, err := h.rehearse(procedure, argument, new(state.Reads))
+		tx, version, result, err := h.dryRun(procedure, argument, new(state.Reads))
 		if tx == nil {
 			return waited, err
 		}

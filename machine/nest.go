@@ -28,8 +28,8 @@ var nests struct {
 
 // nest is what one goroutine does inside the function of an Update. Only that goroutine uses it.
 type nest struct {
-	writes  []innerWrite
-	spoiled []*update // the Updates around the present call whose reads it has changed in an earlier run
+	writes    []innerWrite
+	conflicts []*update // the Updates around the present call whose reads it has changed in an earlier run
 }
 
 type innerWrite struct {
@@ -84,7 +84,7 @@ func (u *update) goroutine() uint64 {
 
 // refuse returns errNested if a transaction would again change what an Update around it reads.
 func (n *nest) refuse(h *host, tx *state.Tx) error {
-	if n != nil && tx != nil && slices.ContainsFunc(n.spoiled, func(u *update) bool { return u.host == h && tx.Changes(u.reads) }) {
+	if n != nil && tx != nil && slices.ContainsFunc(n.conflicts, func(u *update) bool { return u.host == h && tx.Changes(u.reads) }) {
 		return errNested
 	}
 	return nil
@@ -111,9 +111,9 @@ func (u *update) run(f func(*Tx) error, tx *state.Tx) error {
 	return call(f, tx)
 }
 
-// look finds the writes inside the last run of the function. commits says that the Update would commit tx. look returns
-// the version of the state after the first of them, or 0.
-func (u *update) look(tx *state.Tx, commits bool) (first uint64) {
+// findWrites finds the writes inside the last run of the function. commits says that the Update would commit tx.
+// findWrites returns the version of the state after the first of them, or 0.
+func (u *update) findWrites(tx *state.Tx, commits bool) (first uint64) {
 	n := u.around
 	if n == nil {
 		if nests.begun.Load() == u.begun {
@@ -135,8 +135,8 @@ func (u *update) look(tx *state.Tx, commits bool) (first uint64) {
 		}
 		if commits && w.tx != nil && w.tx.Changes(tx.Reads()) {
 			u.reads = tx.Reads()
-			if !slices.Contains(n.spoiled, u) {
-				n.spoiled = append(n.spoiled, u)
+			if !slices.Contains(n.conflicts, u) {
+				n.conflicts = append(n.conflicts, u)
 			}
 		}
 	}
@@ -148,7 +148,7 @@ func (u *update) look(tx *state.Tx, commits bool) (first uint64) {
 func (u *update) leave() {
 	switch {
 	case u.around != nil:
-		u.around.spoiled = slices.DeleteFunc(u.around.spoiled, func(other *update) bool { return other == u })
+		u.around.conflicts = slices.DeleteFunc(u.around.conflicts, func(other *update) bool { return other == u })
 	case nests.begun.Load() != u.begun:
 		nests.mu.Lock()
 		defer nests.mu.Unlock()

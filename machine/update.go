@@ -23,7 +23,7 @@ type update struct {
 	// For writes inside the function; see nest.
 	around *nest        // nil: the Update is not nested
 	begun  uint64       // nests.begun when the Update began
-	seen   int          // how many writes of the nest look has seen
+	seen   int          // how many writes of the nest findWrites has seen
 	reads  *state.Reads // of the newest run that such a write kept from committing
 }
 
@@ -55,7 +55,7 @@ func (h *host) Update(ctx context.Context, f func(*Tx) error) error {
 			return err
 		}
 		commits := err == nil && tx.Written()
-		inner := u.look(tx, commits)
+		inner := u.findWrites(tx, commits)
 		switch {
 		case errors.Is(err, NotYet):
 			u.release(ctx)
