@@ -3,11 +3,11 @@ package golden
 
 import (
 	"bytes"
-	"encoding/hex"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,7 +39,10 @@ func Check(t *testing.T, file, about string, vectors []Vector) map[string][]byte
 	got, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.Equal(t, string(got), string(want), "the bytes of a format changed: see %s", path)
-	out := read(t, got)
+	out := map[string][]byte{}
+	for _, v := range vectors { // the file has the same bytes
+		out[v.Name] = append([]byte{}, v.Data...)
+	}
 	require.Len(t, out, len(vectors), "two vectors have the same name")
 	return out
 }
@@ -51,10 +54,8 @@ func write(about string, vectors []Vector) []byte {
 	for _, v := range vectors {
 		fmt.Fprintf(&out, "\n[%s]\n", v.Name)
 		comment(&out, v.Comment)
-		for rest := v.Data; len(rest) > 0; {
-			n := min(32, len(rest))
-			fmt.Fprintf(&out, "%x\n", rest[:n])
-			rest = rest[n:]
+		for line := range slices.Chunk(v.Data, 32) {
+			fmt.Fprintf(&out, "%x\n", line)
 		}
 	}
 	return out.Bytes()
@@ -64,24 +65,4 @@ func comment(out *bytes.Buffer, text string) {
 	for line := range strings.Lines(text) {
 		fmt.Fprintf(out, "# %s\n", strings.TrimSpace(line))
 	}
-}
-
-// read parses what write wrote, without the comments.
-func read(t *testing.T, text []byte) map[string][]byte {
-	t.Helper()
-	out, name := map[string][]byte{}, ""
-	for line := range strings.Lines(string(text)) {
-		line = strings.TrimSpace(line)
-		switch {
-		case line == "" || line[0] == '#':
-		case line[0] == '[':
-			name = strings.TrimSuffix(line[1:], "]")
-			out[name] = []byte{}
-		default:
-			b, err := hex.DecodeString(line)
-			require.NoError(t, err)
-			out[name] = append(out[name], b...)
-		}
-	}
-	return out
 }
