@@ -12,12 +12,25 @@ import (
 	"github.com/logmesh/logmesh/p2p"
 )
 
+// pipelineEnd has what both ends of the bare pipeline have: a host and a ledger.
+type pipelineEnd struct {
+	raw    raw
+	member *groupdir.Member
+}
+
+func (e *pipelineEnd) close() error {
+	err := e.raw.close()
+	if e.member != nil {
+		err = errors.Join(err, e.member.Close())
+	}
+	return err
+}
+
 // giver is the provider of the bare pipeline. It sends all blocks over one stream. The
 // leaves of each proof group, with their proof, precede its blocks.
 type giver struct {
-	log    *slog.Logger
-	raw    raw
-	member *groupdir.Member
+	pipelineEnd
+	log *slog.Logger
 }
 
 func newGiver(log *slog.Logger) stage.Part {
@@ -88,12 +101,4 @@ func (g *giver) appendGroup(dst []byte, first, n uint64) ([]byte, error) {
 		dst = append(append(dst, head...), data...)
 	}
 	return dst, nil
-}
-
-func (g *giver) close() error {
-	err := g.raw.close()
-	if g.member != nil {
-		err = errors.Join(err, g.member.Close())
-	}
-	return err
 }

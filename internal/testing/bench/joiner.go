@@ -35,9 +35,7 @@ type joinerPlace struct {
 
 // open creates the node.
 func (j *joiner) open(ctx context.Context, args joinerPlace) (_ none, err error) {
-	cfg := args.Place.nodeConfig(args.Peers...)
-	cfg.Logger = j.log
-	j.node, err = logmesh.Open(ctx, cfg)
+	j.node, err = args.Place.openNode(ctx, j.log, args.Peers...)
 	return none{}, err
 }
 

@@ -40,7 +40,7 @@ func (m *member) part() stage.Part {
 
 // open creates the node and its empty ledger.
 func (m *member) open(ctx context.Context, p place) (v voter, err error) {
-	if err := m.openNode(ctx, p.nodeConfig()); err != nil {
+	if m.node, err = p.openNode(ctx, m.log); err != nil {
 		return v, err
 	}
 	if m.before, err = p.open(m.node.ID()); err != nil {
@@ -52,12 +52,6 @@ func (m *member) open(ctx context.Context, p place) (v voter, err error) {
 		v.Addrs = append(v.Addrs, bare)
 	}
 	return v, nil
-}
-
-func (m *member) openNode(ctx context.Context, cfg logmesh.Config) (err error) {
-	cfg.Logger = m.log
-	m.node, err = logmesh.Open(ctx, cfg)
-	return err
 }
 
 // written describes a log in a ledger.
@@ -100,7 +94,7 @@ type voteArgs struct {
 
 // vote lets the node join a group in the usual way, and returns its addresses.
 func (m *member) vote(ctx context.Context, args voteArgs) (_ []string, err error) {
-	if err := m.openNode(ctx, args.Place.nodeConfig(args.Peers...)); err != nil {
+	if m.node, err = args.Place.openNode(ctx, m.log, args.Peers...); err != nil {
 		return nil, err
 	}
 	cfg := groupConfig()

@@ -1,6 +1,9 @@
 package bench
 
 import (
+	"context"
+	"log/slog"
+
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
@@ -19,8 +22,9 @@ var (
 // place is a node's directory. If it is empty, the node is in memory.
 type place string
 
-func (p place) nodeConfig(peers ...string) logmesh.Config {
-	return logmesh.Config{Network: name, Data: string(p), Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Peers: peers}
+// openNode opens the node of a place, on loopback TCP.
+func (p place) openNode(ctx context.Context, log *slog.Logger, peers ...string) (*logmesh.Node, error) {
+	return logmesh.Open(ctx, logmesh.Config{Network: name, Data: string(p), Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Peers: peers, Logger: log})
 }
 
 func groupConfig() logmesh.GroupConfig { return logmesh.GroupConfig{Name: name, Key: groupKey} }

@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/logmesh/logmesh/codec"
-	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/ledger"
 	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/internal/testing/bench/stage"
@@ -21,14 +20,12 @@ import (
 // taker is the receiver of the bare pipeline: a catch-up without actors, plan, several
 // peers, Raft and client sessions.
 type taker struct {
-	log    *slog.Logger
-	raw    raw
-	head   codec.Head // the agreed head
-	member *groupdir.Member
+	pipelineEnd
+	head codec.Head // the agreed head
 }
 
-func newTaker(log *slog.Logger) stage.Part {
-	t := &taker{log: log}
+func newTaker(*slog.Logger) stage.Part {
+	t := &taker{}
 	return stage.Part{Verbs: map[string]stage.Verb{"take": stage.On(t.take)}, Close: t.close}
 }
 
@@ -185,12 +182,4 @@ func (t *taker) store(from <-chan []ledger.Block, pass func([]ledger.Block) erro
 		held, bytes, next = nil, 0, end
 	}
 	return nil
-}
-
-func (t *taker) close() error {
-	err := t.raw.close()
-	if t.member != nil {
-		err = errors.Join(err, t.member.Close())
-	}
-	return err
 }
