@@ -57,13 +57,7 @@ func (o *outcome) add(ctx context.Context, r run) {
 }
 
 // median returns the median of a value over all runs.
-func (o outcome) median(of func(sample) float64) float64 {
-	values := make([]float64, len(o.samples))
-	for i, s := range o.samples {
-		values[i] = of(s)
-	}
-	return stage.Median(values)
-}
+func (o outcome) median(of func(sample) float64) float64 { return stage.MedianOf(o.samples, of) }
 
 // times returns how many times faster the row called name is than this row: the median of
 // the ratios of all rounds. 0: not known.

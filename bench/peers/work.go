@@ -1,8 +1,9 @@
 package main
 
 import (
-	"encoding/binary"
 	"math/rand/v2"
+
+	"github.com/logmesh/logmesh/internal/testing/bench/stage"
 )
 
 // work is the task of every row: an empty follower fetches a log with the given number
@@ -18,16 +19,7 @@ const batch = 4096
 // command writes the command of entry i, Size bytes, into dst. The bytes are
 // pseudorandom, so that compression gains nothing. They are equal in every process.
 func (w work) command(dst []byte, i uint64) {
-	source := rand.NewPCG(i, uint64(w.Size))
-	for len(dst) >= 8 {
-		binary.LittleEndian.PutUint64(dst, source.Uint64())
-		dst = dst[8:]
-	}
-	if len(dst) > 0 {
-		var last [8]byte
-		binary.LittleEndian.PutUint64(last[:], source.Uint64())
-		copy(dst, last[:])
-	}
+	stage.AppendRandom(dst[:0], rand.NewPCG(i, uint64(w.Size)), w.Size)
 }
 
 // batches calls put with the commands from, from+1, … of the entries 1 to

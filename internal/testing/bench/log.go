@@ -8,6 +8,7 @@ import (
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/internal/engine/state"
+	"github.com/logmesh/logmesh/internal/testing/bench/stage"
 )
 
 // logSpec describes a log. It has a founding, the admissions of the other voters, the
@@ -48,19 +49,6 @@ type logWriter struct {
 
 func newLogWriter(spec logSpec) *logWriter {
 	return &logWriter{spec: spec, next: 1, rng: rand.NewPCG(spec.Seed, 0)}
-}
-
-// appendRandom appends n random bytes.
-func appendRandom(dst []byte, rng *rand.PCG, n int) []byte {
-	for ; n >= 8; n -= 8 {
-		dst = binary.LittleEndian.AppendUint64(dst, rng.Uint64())
-	}
-	if n > 0 {
-		var rest [8]byte
-		binary.LittleEndian.PutUint64(rest[:], rng.Uint64())
-		dst = append(dst, rest[:n]...)
-	}
-	return dst
 }
 
 // block returns the encoding of the next block, or nil after the last one. It is valid
@@ -106,7 +94,7 @@ func (w *logWriter) entry() (codec.Entry, error) {
 	case w.seq < uint64(w.spec.Entries):
 		w.seq++
 		key := binary.BigEndian.AppendUint64([]byte(table), w.rng.Uint64()%uint64(w.spec.Keys))
-		w.row = appendRandom(w.row[:0], w.rng, w.spec.Size)
+		w.row = stage.AppendRandom(w.row[:0], w.rng, w.spec.Size)
 		c := codec.Command{Session: codec.SessionID(voters + 1), Seq: w.seq, Low: max(w.seq, underWay) - underWay + 1}
 		w.data = w.chain.Set(w.data, c, string(key), w.row)
 	default:

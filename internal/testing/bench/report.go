@@ -68,37 +68,29 @@ func latencyOf(took []float64) (l Latency) {
 	return l
 }
 
-// median returns the median of a value over all runs.
-func median[T any](runs []T, of func(T) float64) float64 {
-	values := make([]float64, len(runs))
-	for i, r := range runs {
-		values[i] = of(r)
-	}
-	return stage.Median(values)
-}
-
 func (c *catchup) result(runs []catchupRun) CatchupResult {
 	entries := float64(c.Entries)
-	bytes := median(runs, func(r catchupRun) float64 { return float64(r.sync.Bytes) })
+	median := func(figure func(catchupRun) float64) float64 { return stage.MedianOf(runs, figure) }
+	bytes := median(func(r catchupRun) float64 { return float64(r.sync.Bytes) })
 	r := CatchupResult{
 		Entries: c.Entries, EntrySize: c.Size, Peers: c.Peers, Keys: c.Keys, Memory: c.Memory, Runs: c.Runs,
 		Bytes: int64(bytes), State: runs[0].sync.State > 0, WritesPer: c.Writes,
-		Seconds:    median(runs, func(r catchupRun) float64 { return r.full.Seconds }),
-		SteadyPer:  median(runs, func(r catchupRun) float64 { return r.full.Steady }),
-		RawMBPer:   median(runs, func(r catchupRun) float64 { return bytes / 1e6 / r.raw.Seconds }),
-		RatioRaw:   median(runs, func(r catchupRun) float64 { return r.raw.Seconds / r.full.Seconds }),
-		LocalPer:   median(runs, func(r catchupRun) float64 { return entries / r.local.Seconds }),
-		RatioLocal: median(runs, func(r catchupRun) float64 { return r.local.Seconds / r.full.Seconds }),
-		PeakMB:     median(runs, func(r catchupRun) float64 { return float64(r.full.Peak) / 1e6 }),
-		Received:   uint64(median(runs, func(r catchupRun) float64 { return float64(r.sync.Bytes + r.sync.Doubled) })),
-		Needed:     uint64(median(runs, func(r catchupRun) float64 { return float64(r.sync.Bytes) })),
-		CPUPer:     median(runs, func(r catchupRun) float64 { return r.full.CPU / entries * 1e6 }),
-		FirstMS:    median(runs, func(r catchupRun) float64 { return r.full.First * 1e3 }),
+		Seconds:    median(func(r catchupRun) float64 { return r.full.Seconds }),
+		SteadyPer:  median(func(r catchupRun) float64 { return r.full.Steady }),
+		RawMBPer:   median(func(r catchupRun) float64 { return bytes / 1e6 / r.raw.Seconds }),
+		RatioRaw:   median(func(r catchupRun) float64 { return r.raw.Seconds / r.full.Seconds }),
+		LocalPer:   median(func(r catchupRun) float64 { return entries / r.local.Seconds }),
+		RatioLocal: median(func(r catchupRun) float64 { return r.local.Seconds / r.full.Seconds }),
+		PeakMB:     median(func(r catchupRun) float64 { return float64(r.full.Peak) / 1e6 }),
+		Received:   uint64(median(func(r catchupRun) float64 { return float64(r.sync.Bytes + r.sync.Doubled) })),
+		Needed:     uint64(bytes),
+		CPUPer:     median(func(r catchupRun) float64 { return r.full.CPU / entries * 1e6 }),
+		FirstMS:    median(func(r catchupRun) float64 { return r.full.First * 1e3 }),
 	}
 	r.EntriesPer, r.MBPer = entries/r.Seconds, bytes/1e6/r.Seconds
 	if c.Bare {
-		r.BarePer = median(runs, func(r catchupRun) float64 { return entries / r.bare.Seconds })
-		r.RatioBare = median(runs, func(r catchupRun) float64 { return r.bare.Seconds / r.full.Seconds })
+		r.BarePer = median(func(r catchupRun) float64 { return entries / r.bare.Seconds })
+		r.RatioBare = median(func(r catchupRun) float64 { return r.bare.Seconds / r.full.Seconds })
 	}
 	r.Share = c.shares(runs)
 	var before, during []float64

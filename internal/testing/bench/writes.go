@@ -11,6 +11,7 @@ import (
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/internal/ops/kv"
+	"github.com/logmesh/logmesh/internal/testing/bench/stage"
 )
 
 // writeBytes is the size of a written value in bytes.
@@ -18,7 +19,7 @@ const writeBytes = 128
 
 // timedPut writes a value, and returns how long that took, in seconds.
 func timedPut(ctx context.Context, g *logmesh.Group, key string) (float64, error) {
-	value := appendRandom(nil, rand.NewPCG(1, 1), writeBytes)
+	value := stage.AppendRandom(nil, rand.NewPCG(1, 1), writeBytes)
 	begun := time.Now()
 	_, err := kv.Put(ctx, g, key, value)
 	return time.Since(begun).Seconds(), err

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
@@ -112,14 +111,3 @@ func All[R any](s *Stage, processes []*Process, verb string, args func(i int) an
 
 // Same returns the same arguments for every process.
 func Same(args any) func(int) any { return func(int) any { return args } }
-
-// Median returns the median of values, which it sorts. For an even number it is the mean of
-// the middle two, and without values 0.
-func Median(values []float64) float64 {
-	n := len(values)
-	if n == 0 {
-		return 0
-	}
-	slices.Sort(values)
-	return (values[(n-1)/2] + values[n/2]) / 2
-}
