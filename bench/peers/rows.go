@@ -32,20 +32,15 @@ const (
 )
 
 // rows has all rows, in the order of the table.
-var rows []row
-
-func init() { // rows refers to itself
-	const tcp = "TCP"
-	rows = []row{
-		{oursDurable, "logmesh", true, "libp2p; proved; joined to 3 members", nil, 0},
-		{oursMemory, "logmesh, the joiner in memory", false, "libp2p; proved", nil, 0},
-		{"hashicorp-memory-64", "hashicorp/raft, MaxAppendEntries 64 (default)", false, tcp, hashicorp{64, false}.open, 1},
-		{"hashicorp-memory", "hashicorp/raft, MaxAppendEntries 1024", false, tcp, hashicorp{1024, false}.open, 1},
-		{"hashicorp-inprocess", "hashicorp/raft, MaxAppendEntries 1024", false, "both nodes in one process, InmemTransport: nothing is encoded", hashicorp{1024, false}.openBoth, 0},
-		{"hashicorp-durable-64", "hashicorp/raft, raft-boltdb, MaxAppendEntries 64 (default)", true, tcp, hashicorp{64, true}.open, 1},
-		{"hashicorp-durable", "hashicorp/raft, raft-boltdb, MaxAppendEntries 1024", true, tcp, hashicorp{1024, true}.open, 1},
-		{"etcd-memory", "go.etcd.io/raft, MsgApp of 1 MiB, 64 in flight", false, "libp2p", openEtcd, 1},
-	}
+var rows = []row{
+	{oursDurable, "logmesh", true, "libp2p; proved; joined to 3 members", nil, 0},
+	{oursMemory, "logmesh, the joiner in memory", false, "libp2p; proved", nil, 0},
+	{"hashicorp-memory-64", "hashicorp/raft, MaxAppendEntries 64 (default)", false, "TCP", hashicorp{64, false}.open, 1},
+	{"hashicorp-memory", "hashicorp/raft, MaxAppendEntries 1024", false, "TCP", hashicorp{1024, false}.open, 1},
+	{"hashicorp-inprocess", "hashicorp/raft, MaxAppendEntries 1024", false, "both nodes in one process, InmemTransport: nothing is encoded", hashicorp{1024, false}.openBoth, 0},
+	{"hashicorp-durable-64", "hashicorp/raft, raft-boltdb, MaxAppendEntries 64 (default)", true, "TCP", hashicorp{64, true}.open, 1},
+	{"hashicorp-durable", "hashicorp/raft, raft-boltdb, MaxAppendEntries 1024", true, "TCP", hashicorp{1024, true}.open, 1},
+	{"etcd-memory", "go.etcd.io/raft, MsgApp of 1 MiB, 64 in flight", false, "libp2p", openEtcd, 1},
 }
 
 // rowsNamed picks rows by a list of names, in the table's order; "" is all.

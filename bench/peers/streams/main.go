@@ -66,7 +66,7 @@ func main() {
 
 // measure sends items for some time, and returns how many arrived per second. received returns the number of
 // items that all consumers have received.
-func measure(consumers int, last time.Duration, received func() int64, send func([]byte) error, flush func() error) (float64, error) {
+func measure(consumers int, last time.Duration, received func() int64, send func([]byte) error) (float64, error) {
 	tick := time.NewTicker(50 * time.Microsecond)
 	defer tick.Stop()
 	item := make([]byte, size)
@@ -79,9 +79,6 @@ func measure(consumers int, last time.Duration, received func() int64, send func
 			if err := send(item); err != nil {
 				return 0, err
 			}
-		}
-		if err := flush(); err != nil {
-			return 0, err
 		}
 	}
 	return float64(received()-before) / time.Since(began).Seconds(), nil
@@ -122,7 +119,7 @@ func ours(consumers int, last time.Duration) (float64, error) {
 	if _, err := p.Consumers(ctx, consumers); err != nil {
 		return 0, err
 	}
-	return measure(consumers, last, received.Load, p.Send, func() error { return nil })
+	return measure(consumers, last, received.Load, p.Send)
 }
 
 func withoutTLS(consumers int, last time.Duration) (float64, error) {
@@ -181,5 +178,5 @@ func theirs(consumers int, last time.Duration, secure *tls.Config) (float64, err
 		return 0, err
 	}
 	defer p.Close()
-	return measure(consumers, last, received.Load, func(b []byte) error { return p.Publish("items", b) }, func() error { return nil })
+	return measure(consumers, last, received.Load, func(b []byte) error { return p.Publish("items", b) })
 }
