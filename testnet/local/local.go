@@ -122,7 +122,7 @@ func (l *local) provide(ctx context.Context, program string) error {
 // numbers lists the nodes, which have the numbers 1 to their count.
 func (l *local) numbers() (all []int) {
 	for n := 1; ; n++ {
-		if _, err := os.Stat(l.path(fmt.Sprintf("node%d.log", n))); err != nil {
+		if _, err := os.Stat(l.node(n).Log); err != nil {
 			return all
 		}
 		all = append(all, n)
@@ -322,12 +322,12 @@ func (l *local) end(signal syscall.Signal, numbers ...int) int {
 
 // remove deletes the network's files, and the directory unless it has others.
 func (l *local) remove() error {
-	names := []string{"logmesh", "logmesh.toml", "group.key", "lock"}
+	paths := []string{l.path("logmesh"), l.path("logmesh.toml"), l.path("group.key"), l.path("lock")}
 	for _, n := range l.numbers() {
-		names = append(names, fmt.Sprint("node", n), fmt.Sprintf("node%d.log", n))
+		paths = append(paths, l.node(n).Dir, l.node(n).Log)
 	}
-	for _, name := range names {
-		if err := os.RemoveAll(l.path(name)); err != nil {
+	for _, path := range paths {
+		if err := os.RemoveAll(path); err != nil {
 			return err
 		}
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // Online reports whether a node follows the log and knows a leader.
-func Online(st logmesh.Status) bool { return st.Phase == logmesh.PhaseOnline && st.Leader != "" }
+func Online(st logmesh.Status) bool { return logmesh.Online(st) }
 
 // Voters counts the voters of a node's group.
 func Voters(st logmesh.Status) (n int) {
@@ -33,7 +33,7 @@ func Whole(st logmesh.Status) bool {
 			able++
 		}
 	}
-	return Online(st) && Voters(st) >= min(st.Target, able)
+	return logmesh.Voters(min(st.Target, able))(st)
 }
 
 // Join starts nodes, which join the group of a running node, and waits until they are in
@@ -97,8 +97,7 @@ func Agree(ctx context.Context, nodes []*Node) (logmesh.Status, error) {
 func pause(ctx context.Context) error {
 	select {
 	case <-time.After(PollEvery):
-		return ctx.Err()
 	case <-ctx.Done():
-		return ctx.Err()
 	}
+	return ctx.Err()
 }
