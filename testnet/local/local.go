@@ -272,8 +272,8 @@ func (l *local) status(ctx context.Context, out io.Writer) error {
 	return err
 }
 
-// named returns the number of a node that exists; "leader" is the node that leads.
-func (l *local) named(name string) (int, error) {
+// find returns the number of a node that exists; "leader" is the node that leads.
+func (l *local) find(name string) (int, error) {
 	if name != "leader" {
 		n, err := number(name)
 		if err == nil && !slices.Contains(l.numbers(), n) {

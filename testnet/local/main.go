@@ -164,7 +164,7 @@ func (l *local) killCommand() *cobra.Command {
 		},
 		RunE: l.locked(func(cmd *cobra.Command, names []string) error {
 			for _, name := range names {
-				n, err := l.named(name)
+				n, err := l.find(name)
 				if err != nil {
 					return err
 				}

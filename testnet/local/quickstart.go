@@ -94,7 +94,7 @@ func (q *quickstart) prove(ctx context.Context, export string) error {
 		return err
 	}
 	through := 1
-	if leads, err := q.named("leader"); err == nil && leads == through {
+	if leads, err := q.find("leader"); err == nil && leads == through {
 		through = q.nodes
 	}
 	q.step("writing the files of %s through node %d", q.input, through)

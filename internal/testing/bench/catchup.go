@@ -62,12 +62,12 @@ func (c CatchupConfig) Validate() error {
 type catchup struct {
 	CatchupConfig
 	*stage.Stage
-	spec    logSpec
-	written written
-	members []*stage.Process
-	addrs   []string       // of all members
-	giver   *stage.Process // provider of the bare pipeline; nil: not measured
-	giving  string         // the giver's address
+	spec      logSpec
+	written   logSummary
+	members   []*stage.Process
+	addrs     []string       // of all members
+	giver     *stage.Process // provider of the bare pipeline; nil: not measured
+	giverAddr string         // the giver's address
 }
 
 // Catchup measures a catch-up. When it returns, all processes have ended and their
@@ -132,7 +132,7 @@ func (c *catchup) prepare() error {
 		return err
 	}
 	c.spec = logSpec{Entries: c.Entries, Size: c.Size, Keys: c.Keys, Seed: 1, Voters: voters}
-	logs, err := stage.All[written](c.Stage, c.members, "write", stage.Same(c.spec))
+	logs, err := stage.All[logSummary](c.Stage, c.members, "write", stage.Same(c.spec))
 	if err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func (c *catchup) prepare() error {
 		if c.giver, err = c.Start(partGiver, "giver"); err != nil {
 			return err
 		}
-		if c.giving, err = stage.Do[string](c.giver, "serve", giverArgs{c.place("giver"), c.spec}); err != nil {
+		if c.giverAddr, err = stage.Do[string](c.giver, "serve", giverArgs{c.place("giver"), c.spec}); err != nil {
 			return err
 		}
 	}
@@ -149,7 +149,7 @@ func (c *catchup) prepare() error {
 	if c.addrs = slices.Concat(addrs...); err != nil || c.written.Bytes < bulkLog {
 		return err
 	}
-	if err := quiet(c.Stage, c.members); err != nil {
+	if err := waitQuiet(c.Stage, c.members); err != nil {
 		return err
 	}
 	return c.Wait(afterReplay)
@@ -164,7 +164,7 @@ const (
 
 // catchupRun has the measurements of one run.
 type catchupRun struct {
-	full             joined
+	full             joinResult
 	sync             *logmesh.SyncStatus
 	bare, raw, local run
 	before, during   []float64 // durations of the leader's writes, in seconds
@@ -183,7 +183,7 @@ func (c *catchup) run(r *catchupRun) error {
 		steps = append(steps, c.bare)
 	}
 	for _, step := range steps {
-		if err := quiet(c.Stage, busy); err != nil {
+		if err := waitQuiet(c.Stage, busy); err != nil {
 			return err
 		}
 		if err := step(r); err != nil {
@@ -199,7 +199,7 @@ func (c *catchup) bare(r *catchupRun) error {
 		return err
 	}
 	at := c.joinerPlace("taker")
-	r.bare, err = stage.Do[run](p, "take", takeArgs{Place: at, Addr: c.giving, Head: c.written.Head, Profile: c.profile("bare")})
+	r.bare, err = stage.Do[run](p, "take", takeArgs{Place: at, Addr: c.giverAddr, Head: c.written.Head, Profile: c.profile("bare")})
 	return errors.Join(err, p.End(), os.RemoveAll(string(at)))
 }
 
@@ -211,8 +211,8 @@ func (c *catchup) profile(name string) string {
 	return filepath.Join(c.Profile, name+".pprof")
 }
 
-// lookBefore is how long the leader's writes are measured before the joiner starts.
-const lookBefore = 1500 * time.Millisecond
+// baselineTime is how long the leader's writes are measured before the joiner starts.
+const baselineTime = 1500 * time.Millisecond
 
 // full measures the catch-up itself and the leader's writes meanwhile.
 func (c *catchup) full(r *catchupRun) error {
@@ -228,7 +228,7 @@ func (c *catchup) full(r *catchupRun) error {
 		if _, err := stage.Do[none](leader, "writes", c.Writes); err != nil {
 			return err
 		}
-		if err := c.Wait(lookBefore); err != nil {
+		if err := c.Wait(baselineTime); err != nil {
 			return err
 		}
 		if r.before, err = stage.Do[[]float64](leader, "took", false); err != nil {
@@ -239,7 +239,7 @@ func (c *catchup) full(r *catchupRun) error {
 	if _, err := stage.All[none](c.Stage, c.members, "profile", profiles); err != nil {
 		return err
 	}
-	r.full, err = stage.Do[joined](p, "join", joinArgs{Last: c.written.Head.Last, Profile: c.profile("joiner"), Settle: c.settle(), Log: c.Log})
+	r.full, err = stage.Do[joinResult](p, "join", joinArgs{Last: c.written.Head.Last, Profile: c.profile("joiner"), Settle: c.settle(), Log: c.Log})
 	if err != nil {
 		return err
 	}
@@ -332,7 +332,7 @@ func (c *catchup) replay(at place, leave bool) (run, error) {
 	if err != nil {
 		return run{}, err
 	}
-	j, err := stage.Do[joined](p, "join", joinArgs{Last: c.written.Head.Last, Profile: c.profile("local")})
+	j, err := stage.Do[joinResult](p, "join", joinArgs{Last: c.written.Head.Last, Profile: c.profile("local")})
 	if err == nil && leave {
 		_, err = stage.Do[none](p, "leave", none{})
 	}
@@ -349,15 +349,15 @@ func leaderOf(s *stage.Stage, members []*stage.Process) (*stage.Process, error) 
 }
 
 // The processes are quiet if together they use less than quietShare of one processor
-// during quietLook. After quietPatience the bench continues anyway.
+// during quietInterval. After quietPatience the bench continues anyway.
 const (
 	quietShare    = 0.1
-	quietLook     = 200 * time.Millisecond
+	quietInterval = 200 * time.Millisecond
 	quietPatience = time.Minute
 )
 
-// quiet waits until the processes have finished earlier work, such as compactions.
-func quiet(s *stage.Stage, processes []*stage.Process) error {
+// waitQuiet waits until the processes have finished earlier work, such as compactions.
+func waitQuiet(s *stage.Stage, processes []*stage.Process) error {
 	before := 0.0
 	for begun := time.Now(); time.Since(begun) < quietPatience; {
 		used, err := stage.All[float64](s, processes, "cpu", stage.Same(none{}))
@@ -368,11 +368,11 @@ func quiet(s *stage.Stage, processes []*stage.Process) error {
 		for _, u := range used {
 			now += u
 		}
-		if now-before < quietShare*quietLook.Seconds() {
+		if now-before < quietShare*quietInterval.Seconds() {
 			return nil
 		}
 		before = now
-		if err := s.Wait(quietLook); err != nil {
+		if err := s.Wait(quietInterval); err != nil {
 			return err
 		}
 	}

@@ -47,19 +47,19 @@ type joinArgs struct {
 	Settle  codec.Index // index after which the rate is steady; 0: not measured
 }
 
-// joined is the result of a catch-up.
-type joined struct {
+// joinResult is the result of a catch-up.
+type joinResult struct {
 	run
 	First  float64 // seconds until the first command was applied
 	Steady float64 // commands a second after joinArgs.Settle
 }
 
-// lookEvery is how exact the times are.
-const lookEvery = 2 * time.Millisecond
+// pollEvery is how exact the times are.
+const pollEvery = 2 * time.Millisecond
 
 // join joins the group and waits until the last entry of the log is applied. Applied
 // entries are durable: blocks go to the machine only after they are synced.
-func (j *joiner) join(ctx context.Context, args joinArgs) (out joined, err error) {
+func (j *joiner) join(ctx context.Context, args joinArgs) (out joinResult, err error) {
 	begun := time.Now()
 	var settled time.Time
 	var at, applied codec.Index // at: the index when it was settled
@@ -67,7 +67,7 @@ func (j *joiner) join(ctx context.Context, args joinArgs) (out joined, err error
 		if j.group, err = j.node.Join(ctx, args.config(), kv.Machine); err != nil {
 			return err
 		}
-		tick := time.NewTicker(lookEvery)
+		tick := time.NewTicker(pollEvery)
 		defer tick.Stop()
 		for ; applied < args.Last; <-tick.C {
 			if applied, err = kv.Index(ctx, j.group); err != nil {

@@ -29,9 +29,9 @@ type voter struct {
 	Addrs  []string
 }
 
-// underWay is how many of its earlier commands had no result when a client sent a
+// inFlight is how many of its earlier commands had no result when a client sent a
 // command.
-const underWay = 64
+const inFlight = 64
 
 // logWriter generates the blocks of a log in order.
 type logWriter struct {
@@ -95,7 +95,7 @@ func (w *logWriter) entry() (codec.Entry, error) {
 		w.seq++
 		key := binary.BigEndian.AppendUint64([]byte(table), w.rng.Uint64()%uint64(w.spec.Keys))
 		w.row = stage.AppendRandom(w.row[:0], w.rng, w.spec.Size)
-		c := codec.Command{Session: codec.SessionID(voters + 1), Seq: w.seq, Low: max(w.seq, underWay) - underWay + 1}
+		c := codec.Command{Session: codec.SessionID(voters + 1), Seq: w.seq, Low: max(w.seq, inFlight) - inFlight + 1}
 		w.data = w.chain.Set(w.data, c, string(key), w.row)
 	default:
 		return codec.Entry{Index: w.next, Term: 1, Kind: codec.KindNoop}, nil

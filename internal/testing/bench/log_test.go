@@ -99,7 +99,7 @@ func checkCommands(t *testing.T, spec logSpec, l *ledger.Ledger) {
 			}
 			seq++
 			require.Equal(t, [2]uint64{uint64(session), seq}, [2]uint64{uint64(c.Session), c.Seq})
-			require.Equal(t, max(seq, underWay)-underWay+1, c.Low)
+			require.Equal(t, max(seq, inFlight)-inFlight+1, c.Low)
 		}
 		next += codec.Index(len(entries))
 	}

@@ -54,15 +54,15 @@ func (m *member) open(ctx context.Context, p place) (v voter, err error) {
 	return v, nil
 }
 
-// written describes a log in a ledger.
-type written struct {
+// logSummary describes a log in a ledger.
+type logSummary struct {
 	Head  codec.Head
 	Bytes int64 // size of all blocks
 }
 
 // write generates the log and stores it in the ledger, as if the member had taken part
 // from the start.
-func (m *member) write(_ context.Context, spec logSpec) (w written, err error) {
+func (m *member) write(_ context.Context, spec logSpec) (w logSummary, err error) {
 	if w.Bytes, err = writeLog(spec, m.before.Ledger.Release); err != nil {
 		return w, err
 	}

@@ -67,8 +67,8 @@ func (t *taker) take(ctx context.Context, args takeArgs) (run, error) {
 // readAhead is how many groups of blocks may wait between two steps.
 const readAhead = 4
 
-// then starts a step of the pipeline. do calls pass with each result for the next step.
-func then[T any](ctx context.Context, all *errgroup.Group, do func(pass func(T) error) error) <-chan T {
+// startStep starts a step of the pipeline. do calls pass with each result for the next step.
+func startStep[T any](ctx context.Context, all *errgroup.Group, do func(pass func(T) error) error) <-chan T {
 	out := make(chan T, readAhead)
 	all.Go(func() error {
 		defer close(out)
@@ -89,8 +89,8 @@ func then[T any](ctx context.Context, all *errgroup.Group, do func(pass func(T) 
 func (t *taker) run(ctx context.Context, s p2p.Stream) error {
 	all, ctx := errgroup.WithContext(ctx)
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
-	read := then(ctx, all, func(pass func([]ledger.Block) error) error { return t.read(s, pass) })
-	decoded := then(ctx, all, func(pass func([]ledger.Block) error) error {
+	read := startStep(ctx, all, func(pass func([]ledger.Block) error) error { return t.read(s, pass) })
+	decoded := startStep(ctx, all, func(pass func([]ledger.Block) error) error {
 		for blocks := range read {
 			for i, b := range blocks {
 				if codec.Leaf(b.Data) != b.Leaf {
@@ -107,7 +107,7 @@ func (t *taker) run(ctx context.Context, s p2p.Stream) error {
 		}
 		return nil
 	})
-	stored := then(ctx, all, func(pass func([]ledger.Block) error) error { return t.store(decoded, pass) })
+	stored := startStep(ctx, all, func(pass func([]ledger.Block) error) error { return t.store(decoded, pass) })
 	all.Go(func() error {
 		for blocks := range stored {
 			for _, b := range blocks {

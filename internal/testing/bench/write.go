@@ -114,11 +114,11 @@ func (c WriteConfig) start(s *stage.Stage) ([]*stage.Process, error) {
 	}
 	i := slices.Index(voters, leader)
 	voters[0], voters[i] = voters[i], voters[0]
-	return voters, quiet(s, voters)
+	return voters, waitQuiet(s, voters)
 }
 
-// syncLook is how long SyncRate measures.
-const syncLook = 100 * time.Millisecond
+// syncTime is how long SyncRate measures.
+const syncTime = 100 * time.Millisecond
 
 // SyncRate measures how many times per second one thread can append 4 KiB to a file in
 // dir and sync it. That is the maximum rate of single writes on this disk.
@@ -130,7 +130,7 @@ func SyncRate(dir string) (rate float64, err error) {
 	}
 	data := make([]byte, 4<<10)
 	n, begun := 0, time.Now()
-	for ; err == nil && time.Since(begun) < syncLook; n++ {
+	for ; err == nil && time.Since(begun) < syncTime; n++ {
 		if _, err = f.Write(data); err == nil {
 			err = f.SyncData()
 		}

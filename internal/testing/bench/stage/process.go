@@ -32,7 +32,7 @@ func (s Self) start(ctx context.Context, part, name string) (*Process, error) {
 	p.cmd.Args[0] = os.Args[0]
 	p.cmd.Stderr = &p.stderr
 	p.cmd.WaitDelay = time.Second
-	alone(p.cmd)
+	ownProcessGroup(p.cmd)
 	var err error
 	if p.in, err = p.cmd.StdinPipe(); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)

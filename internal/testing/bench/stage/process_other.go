@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func alone(*exec.Cmd) {}
+func ownProcessGroup(*exec.Cmd) {}
 
 // Usage returns 0: the usage is unknown on this system.
 func Usage() (cpu time.Duration, peak int64) { return 0, 0 }

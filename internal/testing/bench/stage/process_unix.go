@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// alone protects the process from a terminal's interrupt. Its parent ends it.
-func alone(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
+// ownProcessGroup protects the process from a terminal's interrupt. Its parent ends it.
+func ownProcessGroup(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
 
 // Usage returns the CPU time that this process has used, and the maximum of its resident
 // memory in bytes.
