@@ -3,7 +3,6 @@ package integration_test
 
 import (
 	"context"
-	"fmt"
 	"hash/crc32"
 	"log/slog"
 	"net"
@@ -28,9 +27,9 @@ import (
 // started again.
 type cluster struct {
 	t     testing.TB
-	log   *slog.Logger
-	dir   string
-	key   []byte
+	log   *slog.Logger  // Default: the test's output.
+	dir   string        // Default: a temporary directory.
+	key   []byte        // Default: a new key.
 	keep  int64         // GroupConfig.KeepLog
 	dead  time.Duration // GroupConfig.ReplaceDead
 	nodes []*logmesh.Node
@@ -40,22 +39,25 @@ type cluster struct {
 
 func newCluster(t *testing.T, size int) *cluster {
 	t.Helper()
-	return newClusterIn(t, t.TempDir(), size, quiet(t))
+	return startCluster(&cluster{t: t}, size)
 }
 
-func newClusterIn(t testing.TB, dir string, size int, log *slog.Logger) *cluster {
-	t.Helper()
-	return startCluster(&cluster{t: t, log: log, dir: dir, key: logmesh.NewKey()}, size)
-}
-
+// startCluster starts size members with the settings in c.
 func startCluster(c *cluster, size int) *cluster {
 	c.t.Helper()
-	t := c.t
-	for i := range size {
-		c.nodes, c.group, c.addrs = append(c.nodes, nil), append(c.group, nil), append(c.addrs, "")
-		c.start(i)
+	if c.log == nil {
+		c.log = quiet(c.t)
 	}
-	t.Cleanup(func() {
+	if c.dir == "" {
+		c.dir = c.t.TempDir()
+	}
+	if c.key == nil {
+		c.key = logmesh.NewKey()
+	}
+	for range size {
+		c.add()
+	}
+	c.t.Cleanup(func() {
 		for i := range c.nodes {
 			c.stop(i)
 		}
@@ -76,7 +78,7 @@ func (c *cluster) start(i int) {
 func (c *cluster) open(i int) {
 	c.t.Helper()
 	cfg := logmesh.Config{
-		Data:   filepath.Join(c.dir, fmt.Sprint(i)),
+		Data:   c.data(i),
 		Listen: []string{transport(c.t)},
 		Logger: c.log.With("node", i),
 	}
@@ -87,7 +89,8 @@ func (c *cluster) open(i int) {
 	}
 	free := cfg.Listen
 	if old := c.addrs[i]; old != "" {
-		cfg.Listen = []string{old[:len(old)-len("/p2p/")-52]}
+		at, _, _ := strings.Cut(old, "/p2p/")
+		cfg.Listen = []string{at}
 	}
 	n, err := logmesh.Open(testContext(c.t), cfg)
 	if err != nil && strings.Contains(err.Error(), "the port is taken") { // by another test, while the node was down
@@ -266,8 +269,7 @@ func TestLeave(t *testing.T) {
 	c.voters(3)
 	leader := c.leader()
 	require.NoError(t, c.group[leader].Leave(testContext(t)))
-	require.NoError(t, c.nodes[leader].Close())
-	c.nodes[leader], c.group[leader] = nil, nil
+	c.stop(leader)
 	other := (leader + 1) % 3
 	last := c.put(other, "without", "it")
 	c.agree(last.Index)
@@ -300,8 +302,13 @@ func TestObserver(t *testing.T) {
 // add starts one more member that may vote.
 func (c *cluster) add() {
 	c.t.Helper()
+	c.start(c.reserve())
+}
+
+// reserve returns the number of one more node, which does not run yet.
+func (c *cluster) reserve() int {
 	c.nodes, c.group, c.addrs = append(c.nodes, nil), append(c.group, nil), append(c.addrs, "")
-	c.start(len(c.nodes) - 1)
+	return len(c.nodes) - 1
 }
 
 // voters waits until the group has n voters.
@@ -352,9 +359,9 @@ func TestCopiedDirectoryRunsTwice(t *testing.T) {
 	c.voters(3)
 	copied := c.followers()[0]
 	c.stop(copied)
-	c.nodes, c.group, c.addrs = append(c.nodes, nil), append(c.group, nil), append(c.addrs, "")
-	require.NoError(t, os.CopyFS(filepath.Join(c.dir, "3"), os.DirFS(filepath.Join(c.dir, fmt.Sprint(copied)))))
-	require.NoError(t, os.Chmod(filepath.Join(c.dir, "3", "identity.key"), 0o600))
+	c.reserve()
+	require.NoError(t, os.CopyFS(c.data(3), os.DirFS(c.data(copied))))
+	require.NoError(t, os.Chmod(filepath.Join(c.data(3), "identity.key"), 0o600))
 	c.start(copied)
 	_, err := c.group[copied].Wait(testContext(t), logmesh.Online)
 	require.NoError(t, err)

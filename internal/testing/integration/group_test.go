@@ -29,7 +29,7 @@ func member(t *testing.T, key []byte, found bool, peers ...string) (*logmesh.Nod
 }
 
 // quiet is a logger that writes into the test's output.
-func quiet(t *testing.T) *slog.Logger { return slog.New(slog.NewTextHandler(t.Output(), nil)) }
+func quiet(t testing.TB) *slog.Logger { return slog.New(slog.NewTextHandler(t.Output(), nil)) }
 
 func testContext(t testing.TB) context.Context {
 	t.Helper()

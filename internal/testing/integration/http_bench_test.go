@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -27,8 +26,7 @@ import (
 // reference for local reads is a handler that only sends the value. The reference for writes is the library. Nodes and
 // clients share one process. Run it with -benchtime 1x.
 func BenchmarkHTTP(b *testing.B) {
-	c := newClusterIn(b, benchDir(b), 3, slog.New(slog.DiscardHandler))
-	c.voters(3)
+	c := benchCluster(b)
 	g, value := c.group[c.leader()], strings.Repeat("v", 128)
 	c.put(c.leader(), "k", value)
 	node := api.Of(g)

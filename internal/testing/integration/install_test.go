@@ -41,7 +41,7 @@ func TestStateNeverGoesBack(t *testing.T) {
 	longtest.Skip(t)
 	t.Parallel()
 	installed := new(atomic.Uint64)
-	c := newClusterIn(t, t.TempDir(), 3, slog.New(replacements{slog.DiscardHandler, installed}))
+	c := startCluster(&cluster{t: t, log: slog.New(replacements{slog.DiscardHandler, installed})}, 3)
 	c.voters(3)
 	write := func(n int) {
 		for i := range n {
@@ -91,8 +91,7 @@ func TestVerifyWhileStateIsSent(t *testing.T) {
 	for _, g := range c.group {
 		g.SetServeRate(1 << 20)
 	}
-	c.nodes, c.group, c.addrs = append(c.nodes, nil), append(c.group, nil), append(c.addrs, "")
-	c.start(3)
+	c.add()
 	joiner := c.group[3]
 	most := func() (done, needed uint64) {
 		if s := joiner.Status().Sync; s != nil && s.State != 0 {

@@ -27,6 +27,10 @@ type records struct {
 	buf bytes.Buffer
 }
 
+func (r *records) logger(level slog.Level) *slog.Logger {
+	return slog.New(slog.NewJSONHandler(r, &slog.HandlerOptions{Level: level}))
+}
+
 func (r *records) Write(p []byte) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -68,7 +72,7 @@ func TestLogOfProgramsFaults(t *testing.T) {
 	var log records
 	ctx, cancel := context.WithCancel(testContext(t))
 	defer cancel()
-	n, err := logmesh.Open(ctx, logmesh.Config{Logger: slog.New(slog.NewJSONHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))})
+	n, err := logmesh.Open(ctx, logmesh.Config{Logger: log.logger(slog.LevelWarn)})
 	require.NoError(t, err)
 	m := machine.New("m")
 	fail := machine.Define(m, "fail", func(*machine.Tx, int) (int, error) { panic("one") })
@@ -123,7 +127,7 @@ func TestLogOfProgramsFaults(t *testing.T) {
 func TestLogRecords(t *testing.T) {
 	t.Parallel()
 	var log records
-	c := newClusterIn(t, t.TempDir(), 3, slog.New(slog.NewJSONHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})))
+	c := startCluster(&cluster{t: t, log: log.logger(slog.LevelDebug)}, 3)
 	last := fill(t, c.group[c.leader()], 2000, 512)
 	c.add()
 	c.agree(last.Index)

@@ -2,7 +2,6 @@ package integration_test
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -116,7 +115,7 @@ func TestRemovedWhileAway(t *testing.T) {
 	require.Equal(t, before.Term, after.Term, "it disturbed nobody")
 	require.Equal(t, before.Leader, after.Leader)
 
-	require.NoError(t, os.RemoveAll(filepath.Join(c.dir, fmt.Sprint(away), "groups")))
+	require.NoError(t, os.RemoveAll(filepath.Join(c.data(away), "groups")))
 	c.start(away)
 	_, err := c.group[away].Wait(testContext(t), logmesh.Members(4))
 	require.NoError(t, err)
@@ -133,8 +132,7 @@ func TestLeaveAndReturn(t *testing.T) {
 	id := c.raftID(leaver)
 	require.NoError(t, c.group[leaver].Leave(testContext(t)))
 	require.NoError(t, c.group[leaver].Err())
-	require.NoError(t, c.nodes[leaver].Close())
-	c.nodes[leaver], c.group[leaver] = nil, nil
+	c.stop(leaver)
 	plan, err := logmesh.PlanRecovery(logmesh.RecoverConfig{Data: c.data(leaver)})
 	require.NoError(t, err, "should the others be lost, its copy can still found a group")
 	require.NotZero(t, plan.Removed, "the plan says that it was removed")
@@ -157,9 +155,7 @@ func TestReturnAfterAbsence(t *testing.T) {
 	longtest.Skip(t)
 	t.Parallel()
 	var log records
-	c := startCluster(&cluster{
-		t: t, log: slog.New(slog.NewJSONHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})), dir: t.TempDir(), key: logmesh.NewKey(), dead: 10 * time.Second,
-	}, 4)
+	c := startCluster(&cluster{t: t, log: log.logger(slog.LevelDebug), dead: 10 * time.Second}, 4)
 	c.voters(3)
 	away := -1
 	require.Eventually(t, func() bool {
@@ -176,8 +172,8 @@ func TestReturnAfterAbsence(t *testing.T) {
 	}, longtest.Patience, 100*time.Millisecond, "the voters know its address")
 	id := c.raftID(away)
 	c.stop(away)
-	c.nodes, c.group, c.addrs = append(c.nodes, nil), append(c.group, nil), append(c.addrs, c.addrs[away])
-	c.addrs[away] = ""
+	c.reserve()
+	c.addrs[4], c.addrs[away] = c.addrs[away], ""
 	c.start(4)
 	leader := c.leader()
 	_, err := c.group[leader].Wait(testContext(t), func(s logmesh.Status) bool {
@@ -335,7 +331,7 @@ func TestReplacementIsSettledWhenItVotes(t *testing.T) {
 	lost := c.followers()[0]
 	old := c.nodes[lost].ID()
 	c.stop(lost)
-	require.NoError(t, os.RemoveAll(filepath.Join(c.dir, fmt.Sprint(lost))))
+	require.NoError(t, os.RemoveAll(c.data(lost)))
 	c.start(lost)
 	var s logmesh.Status
 	require.Eventually(t, func() bool {

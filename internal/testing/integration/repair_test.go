@@ -15,7 +15,7 @@ import (
 
 // ledgerOf is the directory of node i's ledger.
 func (c *cluster) ledgerOf(i int) string {
-	return filepath.Join(c.dir, string(rune('0'+i)), "groups", logmesh.DefaultGroup)
+	return filepath.Join(c.data(i), "groups", logmesh.DefaultGroup)
 }
 
 // follower is a member that does not lead.

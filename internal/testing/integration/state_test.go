@@ -27,7 +27,7 @@ import (
 // pruned is a group whose members have deleted the beginning of their logs.
 func pruned(t *testing.T, size int) *cluster {
 	t.Helper()
-	c := startCluster(&cluster{t: t, log: quiet(t), dir: t.TempDir(), key: logmesh.NewKey(), keep: 1}, size)
+	c := startCluster(&cluster{t: t, keep: 1}, size)
 	c.voters(size)
 	fill(t, c.group[c.leader()], 8_000, 100)
 	require.Eventually(t, func() bool {
@@ -45,8 +45,7 @@ func pruned(t *testing.T, size int) *cluster {
 func TestJoinPrunedGroup(t *testing.T) {
 	t.Parallel()
 	c := pruned(t, 3)
-	c.nodes, c.group, c.addrs = append(c.nodes, nil), append(c.group, nil), append(c.addrs, "")
-	c.start(3)
+	c.add()
 	last := c.put(3, "new", "x")
 	c.agree(last.Index)
 	require.Equal(t, "x", c.get(0, "new"))
@@ -60,7 +59,7 @@ func TestJoinPrunedGroup(t *testing.T) {
 func TestVoterBehindPrunedLog(t *testing.T) {
 	longtest.Skip(t)
 	t.Parallel()
-	c := startCluster(&cluster{t: t, log: quiet(t), dir: t.TempDir(), key: logmesh.NewKey(), keep: 1}, 3)
+	c := startCluster(&cluster{t: t, keep: 1}, 3)
 	c.voters(3)
 	away, dead := c.followers()[0], c.followers()[1]
 	c.put(away, "before", "x")
@@ -300,7 +299,7 @@ func TestVerifyOfTwo(t *testing.T) {
 func TestStateFromSlowMembers(t *testing.T) {
 	longtest.Skip(t)
 	const members = 3
-	c := startCluster(&cluster{t: t, log: quiet(t), dir: t.TempDir(), key: logmesh.NewKey(), keep: 20 << 20}, members)
+	c := startCluster(&cluster{t: t, keep: 20 << 20}, members)
 	c.voters(members)
 	var all errgroup.Group
 	all.SetLimit(1000)
@@ -317,8 +316,7 @@ func TestStateFromSlowMembers(t *testing.T) {
 	for _, g := range c.group {
 		g.SetServeRate(2 << 20)
 	}
-	c.nodes, c.group, c.addrs = append(c.nodes, nil), append(c.group, nil), append(c.addrs, "")
-	c.start(members)
+	c.add()
 	gave, leader := map[codec.PeerID]uint64{}, codec.PeerID("")
 	require.Eventually(t, func() bool {
 		st := c.group[members].Status()

@@ -111,8 +111,7 @@ func BenchmarkQueue(b *testing.B) {
 // BenchmarkWriteBesideReaders writes with 64 writers to a group of three, without and with 1,000
 // goroutines that each read a row ten times a second from the same node.
 func BenchmarkWriteBesideReaders(b *testing.B) {
-	c := newClusterIn(b, benchDir(b), 3, slog.New(slog.DiscardHandler))
-	c.voters(3)
+	c := benchCluster(b)
 	for _, readers := range []int{0, 1000} {
 		b.Run(fmt.Sprint("readers=", readers), func(b *testing.B) {
 			group := c.group[c.leader()]

@@ -31,9 +31,8 @@ import (
 // docs/performance.md says how to read the figures. LOGMESH_BENCH_DIR names
 // the disk.
 func BenchmarkWrite(b *testing.B) {
-	dir := benchDir(b)
-	c := newClusterIn(b, dir, 3, slog.New(slog.DiscardHandler))
-	c.voters(3)
+	c := benchCluster(b)
+	dir := c.dir
 	for _, via := range []string{"leader", "any"} {
 		for _, writers := range []int{1, 16, 256} {
 			b.Run(fmt.Sprintf("via=%s/writers=%d", via, writers), func(b *testing.B) {
@@ -101,6 +100,14 @@ func writeFrom(b *testing.B, groups []*logmesh.Group, writers int) []time.Durati
 	}
 	slices.Sort(took)
 	return took
+}
+
+// benchCluster starts three voters that log nothing, in a benchDir.
+func benchCluster(b *testing.B) *cluster {
+	b.Helper()
+	c := startCluster(&cluster{t: b, log: slog.New(slog.DiscardHandler), dir: benchDir(b)}, 3)
+	c.voters(3)
+	return c
 }
 
 // benchDir is a fresh directory on the disk that LOGMESH_BENCH_DIR names, else
