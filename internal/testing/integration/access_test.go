@@ -27,22 +27,10 @@ type guest struct {
 }
 
 // invite opens a node that has the ticket, and joins the group.
-func (c *cluster) invite(ticket logmesh.Ticket, cfg logmesh.GroupConfig) guest {
+func (c *cluster) invite(ticket logmesh.Ticket) guest {
 	c.t.Helper()
-	node, err := logmesh.Open(testContext(c.t), logmesh.Config{Data: c.t.TempDir(), Peers: []string{ticket.String()}, Logger: c.log})
-	require.NoError(c.t, err)
-	c.t.Cleanup(func() { _ = node.Close() })
-	cfg.Key = ticket.Key
-	group, err := node.Join(testContext(c.t), cfg, kv.Machine)
-	require.NoError(c.t, err)
-	return guest{node, group}
-}
-
-func (g guest) online(t *testing.T) logmesh.Status {
-	t.Helper()
-	s, err := g.group.Wait(testContext(t), logmesh.Online)
-	require.NoError(t, err)
-	return s
+	node := openNode(c.t, logmesh.Config{Data: c.t.TempDir(), Peers: []string{ticket.String()}})
+	return guest{node, joinGroup(c.t, node, logmesh.GroupConfig{Key: ticket.Key})}
 }
 
 // A restricted group admits nodes with an invitation, gives them the right in it, and refuses others.
@@ -59,8 +47,8 @@ func TestRestrictedGroup(t *testing.T) {
 
 	ticket, err := operator.Invite(ctx, logmesh.Invitation{Name: "web"})
 	require.NoError(t, err)
-	reader := c.invite(ticket, logmesh.GroupConfig{})
-	s := reader.online(t)
+	reader := c.invite(ticket)
+	s := waitFor(t, reader.group, logmesh.Online)
 	require.Equal(t, "observer", s.Role, "a voter needs the right to operate")
 	require.Equal(t, "1", c.read("a", reader.group.View))
 	var denied *logmesh.DeniedError
@@ -70,25 +58,18 @@ func TestRestrictedGroup(t *testing.T) {
 	require.ErrorAs(t, reader.group.Remove(ctx, operator.Status().RaftID), &denied)
 
 	// The ticket admits one node, and the key alone none.
-	second := c.invite(ticket, logmesh.GroupConfig{})
-	_, err = second.group.Wait(ctx, func(s logmesh.Status) bool { return strings.Contains(s.Detail, "as many nodes as it may") })
-	require.NoError(t, err)
+	second := c.invite(ticket)
+	waitFor(t, second.group, func(s logmesh.Status) bool { return strings.Contains(s.Detail, "as many nodes as it may") })
 	ticket.Invitation, ticket.Secret = "", nil
-	stranger := c.invite(ticket, logmesh.GroupConfig{})
+	stranger := c.invite(ticket)
 
 	require.NoError(t, operator.SetRight(ctx, reader.ID(), logmesh.RightWrite, 0))
-	_, err = reader.group.Wait(ctx, func(s logmesh.Status) bool { m, _ := byPeer(s, reader.ID()); return m.Right == logmesh.RightWrite })
-	require.NoError(t, err)
+	waitFor(t, reader.group, func(s logmesh.Status) bool { m, _ := byPeer(s, reader.ID()); return m.Right == logmesh.RightWrite })
 	_, err = put(ctx, reader.group, "a", "2")
 	require.NoError(t, err)
 
 	require.NoError(t, operator.RevokeNodes(ctx, "web"))
-	select {
-	case <-reader.group.Done():
-	case <-ctx.Done():
-		require.Fail(t, "it does not learn that it was removed")
-	}
-	require.ErrorIs(t, reader.group.Err(), logmesh.ErrRemoved)
+	require.ErrorIs(t, waitStopped(t, reader.group, "it does not learn that it was removed"), logmesh.ErrRemoved)
 	require.NotEqual(t, logmesh.PhaseOnline, stranger.group.Status().Phase)
 	require.Empty(t, c.read("a", stranger.group.ViewLocal))
 
@@ -118,8 +99,8 @@ func TestStreamsFollowRights(t *testing.T) {
 	require.NoError(t, operator.Restrict(ctx))
 	ticket, err := operator.Invite(ctx, logmesh.Invitation{})
 	require.NoError(t, err)
-	reader := c.invite(ticket, logmesh.GroupConfig{})
-	reader.online(t)
+	reader := c.invite(ticket)
+	waitFor(t, reader.group, logmesh.Online)
 
 	news, double := mesh.Stream[int]{Name: "news"}, mesh.Function[int, int]{Name: "double"}
 	p, err := news.Produce(operator)
@@ -150,8 +131,7 @@ func TestStreamsFollowRights(t *testing.T) {
 	}
 
 	require.NoError(t, operator.SetRight(ctx, reader.ID(), logmesh.RightWrite, 0))
-	_, err = reader.group.Wait(ctx, func(s logmesh.Status) bool { m, _ := byPeer(s, reader.ID()); return m.Right == logmesh.RightWrite })
-	require.NoError(t, err)
+	waitFor(t, reader.group, func(s logmesh.Status) bool { m, _ := byPeer(s, reader.ID()); return m.Right == logmesh.RightWrite })
 	n, err = double.Call(ctx, reader.group, 3)
 	require.NoError(t, err)
 	require.Equal(t, 6, n)
@@ -281,8 +261,8 @@ func TestReturnToARestrictedGroup(t *testing.T) {
 	ctx := testContext(t)
 	ticket, err := operator.Invite(ctx, logmesh.Invitation{Name: "web"})
 	require.NoError(t, err)
-	reader := c.invite(ticket, logmesh.GroupConfig{})
-	reader.online(t)
+	reader := c.invite(ticket)
+	waitFor(t, reader.group, logmesh.Online)
 	require.NoError(t, operator.Revoke(ctx, "web"))
 	require.NoError(t, reader.group.Leave(ctx))
 	join := func(ctx context.Context) (err error) {
@@ -293,7 +273,7 @@ func TestReturnToARestrictedGroup(t *testing.T) {
 	cancel()
 	require.ErrorIs(t, join(over), logmesh.ErrNoLeader)
 	require.NoError(t, join(ctx))
-	id := reader.online(t).RaftID
+	id := waitFor(t, reader.group, logmesh.Online).RaftID
 
 	require.NoError(t, reader.group.Leave(ctx))
 	require.NoError(t, operator.Remove(ctx, id))

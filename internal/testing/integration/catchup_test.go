@@ -64,22 +64,17 @@ func fill(t testing.TB, g *logmesh.Group, n, size int) result {
 
 func TestLateJoin(t *testing.T) {
 	t.Parallel()
-	ctx := testContext(t)
 	key := logmesh.NewKey()
 	a, ga := member(t, key, true)
 	_, gb := member(t, key, false, a.Addrs()...)
 	_, gc := member(t, key, false, a.Addrs()...)
 	for _, g := range []*logmesh.Group{ga, gb, gc} {
-		_, err := g.Wait(ctx, logmesh.Members(3))
-		require.NoError(t, err)
+		waitFor(t, g, logmesh.Members(3))
 	}
 	last := fill(t, ga, 10_000, 1000)
-	ctx = testContext(t) // to fill a log takes long with the race detector
 	_, gd := member(t, key, false, a.Addrs()...)
-	_, err := gd.Wait(ctx, logmesh.Applied(last.Index))
-	require.NoError(t, err)
-	s, err := gd.Wait(ctx, logmesh.Online)
-	require.NoError(t, err)
+	waitFor(t, gd, logmesh.Applied(last.Index))
+	s := waitFor(t, gd, logmesh.Online)
 	require.NotNil(t, s.LastSync)
 	require.Greater(t, s.LastSync.Done, uint64(60))
 	t.Logf("%+v", s.LastSync)
@@ -147,8 +142,7 @@ func eventsOf(g *logmesh.Group) (out []logmesh.Event) {
 func TestEventsEnd(t *testing.T) {
 	t.Parallel()
 	_, g := member(t, logmesh.NewKey(), true)
-	_, err := g.Wait(testContext(t), logmesh.Online)
-	require.NoError(t, err)
+	waitFor(t, g, logmesh.Online)
 	seen := make(chan []logmesh.Event, 1)
 	go func() { seen <- slices.Collect(g.Events(testContext(t), 0)) }()
 	require.NoError(t, g.Close())
@@ -192,18 +186,14 @@ func checkPeers(t *testing.T, g *logmesh.Group, n int) {
 func TestGreatestValues(t *testing.T) {
 	longtest.Heavy(t)
 	t.Parallel()
-	ctx := testContext(t)
 	key := logmesh.NewKey()
 	a, ga := member(t, key, true)
 	_, gb := member(t, key, false, a.Addrs()...)
-	_, err := gb.Wait(ctx, logmesh.Members(2))
-	require.NoError(t, err)
+	waitFor(t, gb, logmesh.Members(2))
 	last := fill(t, gb, 12, 1<<20)
 	_, gc := member(t, key, false, a.Addrs()...)
-	_, err = gc.Wait(ctx, logmesh.Members(3))
-	require.NoError(t, err)
-	s, err := gc.Wait(ctx, logmesh.Applied(last.Index))
-	require.NoError(t, err)
+	waitFor(t, gc, logmesh.Members(3))
+	s := waitFor(t, gc, logmesh.Applied(last.Index))
 	require.GreaterOrEqual(t, s.Blocks, uint64(11))
 	require.Equal(t, ga.Status().Root, s.Root)
 }

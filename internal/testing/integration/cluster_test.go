@@ -129,8 +129,7 @@ func (c *cluster) settle(size int) {
 	c.t.Helper()
 	for _, g := range c.group {
 		if g != nil {
-			_, err := g.Wait(testContext(c.t), logmesh.Members(size))
-			require.NoError(c.t, err)
+			waitFor(c.t, g, logmesh.Members(size))
 		}
 	}
 }
@@ -280,17 +279,11 @@ func TestLeave(t *testing.T) {
 func TestObserver(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	ctx := testContext(t)
-	n, err := logmesh.Open(ctx, logmesh.Config{Peers: c.addrs, Logger: quiet(t)})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, n.Close()) })
-	g, err := n.Join(ctx, logmesh.GroupConfig{Key: c.key, Role: codec.RoleObserver}, kv.Machine)
-	require.NoError(t, err)
-	_, err = g.Wait(ctx, logmesh.Members(2))
-	require.NoError(t, err)
+	n := openNode(t, logmesh.Config{Peers: c.addrs})
+	g := joinGroup(t, n, logmesh.GroupConfig{Key: c.key, Role: codec.RoleObserver})
+	waitFor(t, g, logmesh.Members(2))
 	last := c.put(0, "seen", "by the observer")
-	s, err := g.Wait(ctx, logmesh.Applied(last.Index))
-	require.NoError(t, err)
+	s := waitFor(t, g, logmesh.Applied(last.Index))
 	require.Equal(t, "observer", s.Role)
 	c.add()
 	c.voters(2)
@@ -363,17 +356,11 @@ func TestCopiedDirectoryRunsTwice(t *testing.T) {
 	require.NoError(t, os.CopyFS(c.data(3), os.DirFS(c.data(copied))))
 	require.NoError(t, os.Chmod(filepath.Join(c.data(3), "identity.key"), 0o600))
 	c.start(copied)
-	_, err := c.group[copied].Wait(testContext(t), logmesh.Online)
-	require.NoError(t, err)
+	waitFor(t, c.group[copied], logmesh.Online)
 	c.start(3)
 	last := c.put(copied, "while", "both run")
-	select {
-	case <-c.group[3].Done():
-	case <-testContext(t).Done():
-		t.Fatal("both go on")
-	}
 	var duplicate *p2p.DuplicateError
-	require.ErrorAs(t, c.group[3].Err(), &duplicate)
+	require.ErrorAs(t, waitStopped(t, c.group[3], "both go on"), &duplicate)
 	require.True(t, strings.HasPrefix(c.addrs[copied], duplicate.At))
 	c.stop(3)
 	require.Equal(t, logmesh.PhaseOnline, c.group[copied].Status().Phase)
@@ -388,8 +375,7 @@ func TestRestartAllOnTheLastPorts(t *testing.T) {
 		n, err := logmesh.Open(testContext(t), logmesh.Config{Data: c.data(i), Peers: peers, Logger: c.log})
 		require.NoError(t, err)
 		c.nodes[i], c.addrs[i] = n, n.Addrs()[0]
-		c.group[i], err = n.Join(testContext(t), logmesh.GroupConfig{Key: c.key, Found: i == 0}, kv.Machine)
-		require.NoError(t, err)
+		c.group[i] = joinGroup(t, n, logmesh.GroupConfig{Key: c.key, Found: i == 0})
 	}
 	c.nodes, c.group, c.addrs = make([]*logmesh.Node, 3), make([]*logmesh.Group, 3), make([]string, 3)
 	open(0)

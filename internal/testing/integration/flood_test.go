@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh"
-	"github.com/logmesh/logmesh/internal/ops/kv"
 	"github.com/logmesh/logmesh/internal/testing/longtest"
 	"github.com/logmesh/logmesh/internal/testing/seam"
 	"github.com/logmesh/logmesh/p2p"
@@ -33,8 +32,7 @@ func TestFloodOfOnePeer(t *testing.T) {
 		groups = append(groups, g)
 	}
 	for _, g := range groups {
-		_, err := g.Wait(testContext(t), logmesh.Members(3))
-		require.NoError(t, err)
+		waitFor(t, g, logmesh.Members(3))
 	}
 	f, err := plain.NewFlood()
 	require.NoError(t, err)
@@ -54,8 +52,7 @@ func TestFloodOfOnePeer(t *testing.T) {
 		look()
 	}
 	_, gd := member(t, key, false, a.Addrs()...)
-	_, err = gd.Wait(testContext(t), logmesh.Online)
-	require.NoError(t, err)
+	waitFor(t, gd, logmesh.Online)
 	look()
 	n, longest := writes()
 	t.Logf("%d connections got through a handshake, %d at a time; %d streams were asked for, %d open at a time; %d writes, the longest took %v",
@@ -75,9 +72,7 @@ func watched(t *testing.T, key []byte, w *p2ptest.Watch) (*logmesh.Node, *logmes
 	n, err := logmesh.Open(ctx, logmesh.Config{Logger: quiet(t)})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, n.Close()) })
-	g, err := n.Join(ctx, logmesh.GroupConfig{Key: key, Found: true}, kv.Machine)
-	require.NoError(t, err)
-	return n, g
+	return n, joinGroup(t, n, logmesh.GroupConfig{Key: key, Found: true})
 }
 
 // writeThrough writes through each member in turn until the function that it

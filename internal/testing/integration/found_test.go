@@ -21,21 +21,17 @@ func TestJoinLogsOfAnyLength(t *testing.T) {
 	t.Parallel()
 	for _, commands := range []int{0, 1, 124, 125, 126, 127, 300} {
 		t.Run(fmt.Sprint(commands), func(t *testing.T) {
-			ctx := testContext(t)
 			key := logmesh.NewKey()
 			a, ga := member(t, key, true)
-			_, err := ga.Wait(ctx, logmesh.Online)
-			require.NoError(t, err)
+			waitFor(t, ga, logmesh.Online)
 			if commands > 0 {
 				fill(t, ga, commands, 10)
 			}
 			_, gb := member(t, key, false, a.Addrs()...)
-			_, err = gb.Wait(ctx, logmesh.Members(2))
-			require.NoError(t, err)
+			waitFor(t, gb, logmesh.Members(2))
 			last := fill(t, gb, 3, 10)
 			for _, g := range []*logmesh.Group{ga, gb} {
-				_, err = g.Wait(ctx, logmesh.Applied(last.Index))
-				require.NoError(t, err)
+				waitFor(t, g, logmesh.Applied(last.Index))
 			}
 			require.Eventually(t, func() bool {
 				sa, sb := ga.Status(), gb.Status()
@@ -49,11 +45,8 @@ func TestJoinLogsOfAnyLength(t *testing.T) {
 func joining(t *testing.T, cfg logmesh.GroupConfig, peers []string, why ...string) {
 	t.Helper()
 	ctx := testContext(t)
-	n, err := logmesh.Open(ctx, logmesh.Config{Peers: peers, Logger: quiet(t)})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, n.Close()) })
-	g, err := n.Join(ctx, cfg, kv.Machine)
-	require.NoError(t, err)
+	n := openNode(t, logmesh.Config{Peers: peers})
+	g := joinGroup(t, n, cfg)
 	s, err := g.Wait(ctx, func(s logmesh.Status) bool {
 		for _, w := range why {
 			if !strings.Contains(s.Detail, w) {
@@ -72,8 +65,7 @@ func joining(t *testing.T, cfg logmesh.GroupConfig, peers []string, why ...strin
 func TestWrongKey(t *testing.T) {
 	t.Parallel()
 	a, ga := member(t, logmesh.NewKey(), true)
-	_, err := ga.Wait(testContext(t), logmesh.Online)
-	require.NoError(t, err)
+	waitFor(t, ga, logmesh.Online)
 	joining(t, logmesh.GroupConfig{Key: logmesh.NewKey()}, a.Addrs(), string(a.ID()), "key differs")
 }
 
@@ -91,15 +83,12 @@ func TestTwoFoundings(t *testing.T) {
 	a, ga := member(t, key, true)
 	_, gb := member(t, key, true)
 	for _, g := range []*logmesh.Group{ga, gb} {
-		_, err := g.Wait(ctx, logmesh.Online)
-		require.NoError(t, err)
+		waitFor(t, g, logmesh.Online)
 	}
 	// A member of the second group that knows only the first.
 	c := newCluster(t, 1)
-	n, err := logmesh.Open(ctx, logmesh.Config{Peers: append(a.Addrs(), c.addrs[0]), Logger: quiet(t)})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, n.Close()) })
-	_, err = n.Join(ctx, logmesh.GroupConfig{Key: key, Found: true}, kv.Machine)
+	n := openNode(t, logmesh.Config{Peers: append(a.Addrs(), c.addrs[0])})
+	_, err := n.Join(ctx, logmesh.GroupConfig{Key: key, Found: true}, kv.Machine)
 	require.ErrorContains(t, err, "exists already")
 	require.ErrorContains(t, err, ga.Status().Log.Short())
 }
@@ -133,29 +122,24 @@ func TestFoundFromList(t *testing.T) {
 		var err error
 		nodes[i], err = open(i)
 		require.NoError(t, err)
-		g, err := nodes[i].Join(ctx, logmesh.GroupConfig{Key: key, Found: true}, kv.Machine)
-		require.NoError(t, err)
-		return g
+		return joinGroup(t, nodes[i], logmesh.GroupConfig{Key: key, Found: true})
 	}
 	third := join(2)
 	// After a while it rarely looks for the others, and they find it first.
 	require.Never(t, func() bool { return third.Status().Phase == logmesh.PhaseOnline }, 2*time.Second, 100*time.Millisecond, "it founds nothing")
 	first := join(0)
-	_, err := first.Wait(ctx, func(s logmesh.Status) bool {
+	waitFor(t, first, func(s logmesh.Status) bool {
 		return strings.Contains(s.Detail, "waiting for "+list[1]) && !strings.Contains(s.Detail, list[2])
 	})
-	require.NoError(t, err)
 	join(1)
-	_, err = first.Wait(ctx, logmesh.Voters(3))
-	require.NoError(t, err)
-	_, err = put(ctx, first, "k", "v")
+	waitFor(t, first, logmesh.Voters(3))
+	_, err := put(ctx, first, "k", "v")
 	require.NoError(t, err)
 
 	require.NoError(t, nodes[0].Close())
 	dirs[0] = t.TempDir()
 	first = join(0)
-	_, err = first.Wait(ctx, logmesh.Online)
-	require.NoError(t, err)
+	waitFor(t, first, logmesh.Online)
 	value, err := read(ctx, first.View, "k")
 	require.NoError(t, err)
 	require.Equal(t, "v", value)
@@ -164,16 +148,12 @@ func TestFoundFromList(t *testing.T) {
 // Founding again on a directory that has the group changes nothing.
 func TestFoundAgain(t *testing.T) {
 	t.Parallel()
-	ctx := testContext(t)
 	dir, key := t.TempDir(), logmesh.NewKey()
 	var log, raftID string
 	for range 2 {
-		n, err := logmesh.Open(ctx, logmesh.Config{Data: dir, Logger: quiet(t)})
-		require.NoError(t, err)
-		g, err := n.Join(ctx, logmesh.GroupConfig{Key: key, Found: true}, kv.Machine)
-		require.NoError(t, err)
-		s, err := g.Wait(ctx, logmesh.Online)
-		require.NoError(t, err)
+		n := openNode(t, logmesh.Config{Data: dir})
+		g := joinGroup(t, n, logmesh.GroupConfig{Key: key, Found: true})
+		s := waitFor(t, g, logmesh.Online)
 		if log != "" {
 			require.Equal(t, log, s.Log.String())
 			require.Equal(t, raftID, s.RaftID.String())
@@ -188,18 +168,14 @@ func TestForeignDirectories(t *testing.T) {
 	t.Parallel()
 	ctx := testContext(t)
 	dir, key := t.TempDir(), logmesh.NewKey()
-	n, err := logmesh.Open(ctx, logmesh.Config{Data: dir, Logger: quiet(t)})
-	require.NoError(t, err)
-	_, err = n.Join(ctx, logmesh.GroupConfig{Key: key, Found: true}, kv.Machine)
-	require.NoError(t, err)
-	second, err := logmesh.Open(ctx, logmesh.Config{Data: dir, Logger: quiet(t)})
-	require.NoError(t, err)
-	_, err = second.Join(ctx, logmesh.GroupConfig{Key: key}, kv.Machine)
+	n := openNode(t, logmesh.Config{Data: dir})
+	joinGroup(t, n, logmesh.GroupConfig{Key: key, Found: true})
+	second := openNode(t, logmesh.Config{Data: dir})
+	_, err := second.Join(ctx, logmesh.GroupConfig{Key: key}, kv.Machine)
 	require.ErrorContains(t, err, "in use")
 	require.NoError(t, second.Close())
 	require.NoError(t, n.Close())
-	other, err := logmesh.Open(ctx, logmesh.Config{Data: dir, Network: "another", Logger: quiet(t)})
-	require.NoError(t, err)
+	other := openNode(t, logmesh.Config{Data: dir, Network: "another"})
 	_, err = other.Join(ctx, logmesh.GroupConfig{Key: key}, kv.Machine)
 	require.ErrorContains(t, err, "belongs to group")
 	require.NoError(t, other.Close())
@@ -209,16 +185,11 @@ func TestForeignDirectories(t *testing.T) {
 // happened.
 func TestNoLeader(t *testing.T) {
 	t.Parallel()
-	n, err := logmesh.Open(testContext(t), logmesh.Config{
-		Peers: []string{"/ip4/127.0.0.1/tcp/1/p2p/12D3KooWSJyXQFvteNxdzuhtzvruXeN4VHz7vmTDKd9deY7M8p5c"}, Logger: quiet(t),
-	})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, n.Close()) })
-	g, err := n.Join(testContext(t), logmesh.GroupConfig{Key: logmesh.NewKey()}, kv.Machine)
-	require.NoError(t, err)
+	n := openNode(t, logmesh.Config{Peers: []string{"/ip4/127.0.0.1/tcp/1/p2p/12D3KooWSJyXQFvteNxdzuhtzvruXeN4VHz7vmTDKd9deY7M8p5c"}})
+	g := joinGroup(t, n, logmesh.GroupConfig{Key: logmesh.NewKey()})
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	_, err = put(ctx, g, "x", "x")
+	_, err := put(ctx, g, "x", "x")
 	require.ErrorIs(t, err, logmesh.ErrNoLeader)
 	require.Equal(t, logmesh.PhaseJoining, g.Status().Phase)
 	_, err = read(ctx, g.View, "x")
@@ -250,13 +221,9 @@ func requireOnlyContext(ctx context.Context, t *testing.T, g *logmesh.Group, wan
 // A call that ends by its context does not say that there is no leader if there is one.
 func TestEndedContextWithALeader(t *testing.T) {
 	t.Parallel()
-	n, err := logmesh.Open(testContext(t), logmesh.Config{Logger: quiet(t)})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, n.Close()) })
-	g, err := n.Join(testContext(t), logmesh.GroupConfig{Key: logmesh.NewKey(), Found: true}, kv.Machine)
-	require.NoError(t, err)
-	_, err = g.Wait(testContext(t), logmesh.Online)
-	require.NoError(t, err)
+	n := openNode(t, logmesh.Config{})
+	g := joinGroup(t, n, logmesh.GroupConfig{Key: logmesh.NewKey(), Found: true})
+	waitFor(t, g, logmesh.Online)
 	requireOnlyContext(canceled(t), t, g, context.Canceled)
 	late, cancel := context.WithDeadline(t.Context(), time.Now())
 	defer cancel()
@@ -269,8 +236,7 @@ func TestSlipsInNames(t *testing.T) {
 	for _, name := range []string{"prod\r", " prod", `"prod"`} {
 		_, err := logmesh.Open(testContext(t), logmesh.Config{Network: name, Logger: quiet(t)})
 		require.ErrorContains(t, err, fmt.Sprintf("the network %q: it ", name))
-		n, err := logmesh.Open(testContext(t), logmesh.Config{Data: t.TempDir(), Logger: quiet(t)})
-		require.NoError(t, err)
+		n := openNode(t, logmesh.Config{Data: t.TempDir()})
 		_, err = n.Join(testContext(t), logmesh.GroupConfig{Name: name, Key: logmesh.NewKey()})
 		require.ErrorContains(t, err, fmt.Sprintf("the group %q: it ", name))
 		require.NoError(t, n.Close())

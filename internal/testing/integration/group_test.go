@@ -19,13 +19,45 @@ import (
 // member starts a node in memory that takes part in group "main".
 func member(t *testing.T, key []byte, found bool, peers ...string) (*logmesh.Node, *logmesh.Group) {
 	t.Helper()
-	ctx := testContext(t)
-	n, err := logmesh.Open(ctx, logmesh.Config{Peers: peers, Logger: quiet(t)})
+	n := openNode(t, logmesh.Config{Peers: peers})
+	return n, joinGroup(t, n, logmesh.GroupConfig{Key: key, Found: found})
+}
+
+// openNode opens a node that logs into the test's output, and closes it when the test ends.
+func openNode(t testing.TB, cfg logmesh.Config) *logmesh.Node {
+	t.Helper()
+	cfg.Logger = quiet(t)
+	n, err := logmesh.Open(testContext(t), cfg)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, n.Close()) })
-	g, err := n.Join(ctx, logmesh.GroupConfig{Key: key, Found: found}, kv.Machine)
+	return n
+}
+
+// joinGroup makes a node take part in a group with the key-value machine.
+func joinGroup(t testing.TB, n *logmesh.Node, cfg logmesh.GroupConfig) *logmesh.Group {
+	t.Helper()
+	g, err := n.Join(testContext(t), cfg, kv.Machine)
 	require.NoError(t, err)
-	return n, g
+	return g
+}
+
+// waitFor waits until a condition holds, and returns the status in which it did.
+func waitFor(t testing.TB, g *logmesh.Group, until logmesh.Condition, message ...any) logmesh.Status {
+	t.Helper()
+	s, err := g.Wait(testContext(t), until)
+	require.NoError(t, err, message...)
+	return s
+}
+
+// waitStopped waits until a group has stopped by itself, and returns its error.
+func waitStopped(t testing.TB, g *logmesh.Group, message string) error {
+	t.Helper()
+	select {
+	case <-g.Done():
+	case <-testContext(t).Done():
+		require.FailNow(t, message)
+	}
+	return g.Err()
 }
 
 // quiet is a logger that writes into the test's output.
@@ -43,8 +75,7 @@ func TestThreeNodes(t *testing.T) {
 	ctx := testContext(t)
 	key := logmesh.NewKey()
 	a, ga := member(t, key, true)
-	_, err := ga.Wait(ctx, logmesh.Online)
-	require.NoError(t, err)
+	waitFor(t, ga, logmesh.Online)
 	write := func(g *logmesh.Group, k, v string) result {
 		r, err := put(ctx, g, k, v)
 		require.NoError(t, err)
@@ -54,16 +85,14 @@ func TestThreeNodes(t *testing.T) {
 	_, gb := member(t, key, false, a.Addrs()...)
 	_, gc := member(t, key, false, a.Addrs()...)
 	for _, g := range []*logmesh.Group{gb, gc} {
-		_, err := g.Wait(ctx, logmesh.Online)
-		require.NoError(t, err)
+		waitFor(t, g, logmesh.Online)
 	}
 	var last result
 	for i := range 60 {
 		last = write([]*logmesh.Group{ga, gb, gc}[i%3], fmt.Sprint("key", i), "v")
 	}
 	for _, g := range []*logmesh.Group{ga, gb, gc} {
-		_, err := g.Wait(ctx, logmesh.Applied(last.Index))
-		require.NoError(t, err)
+		waitFor(t, g, logmesh.Applied(last.Index))
 		got, err := read(ctx, g.View, "key7")
 		require.NoError(t, err)
 		require.Equal(t, "v", got)

@@ -13,7 +13,6 @@ import (
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
-	"github.com/logmesh/logmesh/internal/ops/kv"
 	"github.com/logmesh/logmesh/internal/testing/longtest"
 )
 
@@ -42,13 +41,8 @@ func (c *cluster) followers() (out []int) {
 // gone waits until node i has stopped because it was removed, and closes it.
 func (c *cluster) gone(i int) {
 	c.t.Helper()
-	select {
-	case <-c.group[i].Done():
-	case <-testContext(c.t).Done():
-		require.FailNow(c.t, "it does not learn that it was removed")
-	}
 	var removed *logmesh.RemovedError
-	require.ErrorAs(c.t, c.group[i].Err(), &removed)
+	require.ErrorAs(c.t, waitStopped(c.t, c.group[i], "it does not learn that it was removed"), &removed)
 	require.ErrorIs(c.t, removed, logmesh.ErrRemoved)
 	require.NotZero(c.t, removed.Index)
 	s := c.group[i].Status()
@@ -117,8 +111,7 @@ func TestRemovedWhileAway(t *testing.T) {
 
 	require.NoError(t, os.RemoveAll(filepath.Join(c.data(away), "groups")))
 	c.start(away)
-	_, err := c.group[away].Wait(testContext(t), logmesh.Members(4))
-	require.NoError(t, err)
+	waitFor(t, c.group[away], logmesh.Members(4))
 	require.NotEqual(t, id, c.raftID(away), "a new member")
 	c.agree(last.Index)
 }
@@ -176,10 +169,9 @@ func TestReturnAfterAbsence(t *testing.T) {
 	c.addrs[4], c.addrs[away] = c.addrs[away], ""
 	c.start(4)
 	leader := c.leader()
-	_, err := c.group[leader].Wait(testContext(t), func(s logmesh.Status) bool {
+	waitFor(t, c.group[leader], func(s logmesh.Status) bool {
 		return !slices.ContainsFunc(s.Members, func(m logmesh.MemberStatus) bool { return m.RaftID == id })
 	})
-	require.NoError(t, err)
 	last := c.put(leader, "while", "away")
 
 	addrs := c.addrs
@@ -251,13 +243,9 @@ func TestObserverIsNotPromoted(t *testing.T) {
 	ctx := testContext(t)
 	dir := t.TempDir()
 	start := func(role codec.Role) (*logmesh.Node, *logmesh.Group) {
-		n, err := logmesh.Open(ctx, logmesh.Config{Data: dir, Peers: c.addrs, Logger: quiet(t)})
-		require.NoError(t, err)
-		t.Cleanup(func() { require.NoError(t, n.Close()) })
-		g, err := n.Join(ctx, logmesh.GroupConfig{Key: c.key, Role: role}, kv.Machine)
-		require.NoError(t, err)
-		_, err = g.Wait(ctx, logmesh.Members(2))
-		require.NoError(t, err)
+		n := openNode(t, logmesh.Config{Data: dir, Peers: c.addrs})
+		g := joinGroup(t, n, logmesh.GroupConfig{Key: c.key, Role: role})
+		waitFor(t, g, logmesh.Members(2))
 		return n, g
 	}
 	n, g := start(codec.RoleObserver)

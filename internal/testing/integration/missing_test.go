@@ -11,7 +11,6 @@ import (
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
-	"github.com/logmesh/logmesh/internal/ops/kv"
 	"github.com/logmesh/logmesh/internal/testing/longtest"
 	"github.com/logmesh/logmesh/status"
 )
@@ -35,17 +34,13 @@ func missing(voters ...codec.PeerID) func(logmesh.Status) bool {
 // same, and do not show it as the leader.
 func TestStandbysMissTheOnlyVoter(t *testing.T) {
 	t.Parallel()
-	ctx := testContext(t)
 	key := logmesh.NewKey()
-	a, err := logmesh.Open(ctx, logmesh.Config{Logger: quiet(t)})
-	require.NoError(t, err)
-	_, err = a.Join(ctx, logmesh.GroupConfig{Key: key, Found: true, Voters: 1}, kv.Machine)
-	require.NoError(t, err)
+	a := openNode(t, logmesh.Config{})
+	joinGroup(t, a, logmesh.GroupConfig{Key: key, Found: true, Voters: 1})
 	_, gb := member(t, key, false, a.Addrs()...)
 	_, gc := member(t, key, false, a.Addrs()...)
 	for _, g := range []*logmesh.Group{gb, gc} {
-		_, err := g.Wait(ctx, logmesh.Members(3))
-		require.NoError(t, err)
+		waitFor(t, g, logmesh.Members(3))
 	}
 	require.NoError(t, a.Close())
 	says(t, gb, "the only voter is missing", missing(a.ID()))
@@ -74,16 +69,11 @@ func TestJoinerNamesMissingVoters(t *testing.T) {
 // it finds through them.
 func TestJoinThroughAStranger(t *testing.T) {
 	t.Parallel()
-	ctx := testContext(t)
-	stranger, err := logmesh.Open(ctx, logmesh.Config{Logger: quiet(t)})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, stranger.Close()) })
+	stranger := openNode(t, logmesh.Config{})
 	key := logmesh.NewKey()
 	a, ga := member(t, key, true, stranger.Addrs()...)
-	_, err = ga.Wait(ctx, logmesh.Online)
-	require.NoError(t, err)
+	waitFor(t, ga, logmesh.Online)
 	_, gb := member(t, key, false, stranger.Addrs()...)
 	says(t, gb, "it names the member", func(s logmesh.Status) bool { return strings.Contains(s.Detail, a.ID().Short()) })
-	_, err = gb.Wait(ctx, logmesh.Members(2))
-	require.NoError(t, err)
+	waitFor(t, gb, logmesh.Members(2))
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh"
-	"github.com/logmesh/logmesh/internal/ops/kv"
 )
 
 // A node that is to join by an address which another node has now says so, and names the
@@ -23,14 +22,9 @@ func TestStaleAddress(t *testing.T) {
 // Announced addresses are in the group's configuration from its founding on.
 func TestAnnouncedAddressIsInTheConfiguration(t *testing.T) {
 	t.Parallel()
-	ctx := testContext(t)
-	n, err := logmesh.Open(ctx, logmesh.Config{Announce: []string{"/dns4/node1.example.org/tcp/4001"}, Logger: quiet(t)})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, n.Close()) })
-	g, err := n.Join(ctx, logmesh.GroupConfig{Key: logmesh.NewKey(), Found: true}, kv.Machine)
-	require.NoError(t, err)
-	s, err := g.Wait(ctx, logmesh.Online)
-	require.NoError(t, err)
+	n := openNode(t, logmesh.Config{Announce: []string{"/dns4/node1.example.org/tcp/4001"}})
+	g := joinGroup(t, n, logmesh.GroupConfig{Key: logmesh.NewKey(), Found: true})
+	s := waitFor(t, g, logmesh.Online)
 	require.Equal(t, "/dns4/node1.example.org/tcp/4001", s.Members[0].Addrs[0])
 	require.Equal(t, logmesh.OwnAddress{Addr: "/dns4/node1.example.org/tcp/4001", Source: "announced"}, s.Reach[0])
 	require.True(t, strings.HasPrefix(s.Addrs[0], "/dns4/node1.example.org/tcp/4001/p2p/"))

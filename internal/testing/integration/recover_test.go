@@ -16,7 +16,6 @@ import (
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/internal/engine/ledger"
-	"github.com/logmesh/logmesh/internal/ops/kv"
 	"github.com/logmesh/logmesh/internal/testing/longtest"
 )
 
@@ -42,9 +41,7 @@ func (c *cluster) recover(i int) logmesh.Recovery {
 
 func (c *cluster) wait(i int, what string, until logmesh.Condition) logmesh.Status {
 	c.t.Helper()
-	s, err := c.group[i].Wait(testContext(c.t), until)
-	require.NoError(c.t, err, what)
-	return s
+	return waitFor(c.t, c.group[i], until, what)
 }
 
 // cannotWrite: a write and a strong read fail within their context, and say who is
@@ -159,22 +156,15 @@ func TestMajorityGoneForGood(t *testing.T) {
 func TestRecoverFromAnObserver(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	ctx := testContext(t)
 	dir := filepath.Join(c.dir, "observer")
 	join := func(peers ...string) *logmesh.Group {
-		n, err := logmesh.Open(ctx, logmesh.Config{Data: dir, Peers: peers, Logger: quiet(t)})
-		require.NoError(t, err)
-		t.Cleanup(func() { _ = n.Close() })
-		g, err := n.Join(ctx, logmesh.GroupConfig{Key: c.key, Role: codec.RoleObserver}, kv.Machine)
-		require.NoError(t, err)
-		return g
+		n := openNode(t, logmesh.Config{Data: dir, Peers: peers})
+		return joinGroup(t, n, logmesh.GroupConfig{Key: c.key, Role: codec.RoleObserver})
 	}
 	g := join(c.addrs...)
-	_, err := g.Wait(ctx, logmesh.Members(2))
-	require.NoError(t, err)
+	waitFor(t, g, logmesh.Members(2))
 	last := fill(t, c.group[0], 300, 10)
-	_, err = g.Wait(ctx, logmesh.Applied(last.Index))
-	require.NoError(t, err)
+	waitFor(t, g, logmesh.Applied(last.Index))
 	require.NoError(t, g.Close())
 	c.lose(0)
 
@@ -182,8 +172,7 @@ func TestRecoverFromAnObserver(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, codec.RoleObserver, r.Role())
 	g = join()
-	s, err := g.Wait(ctx, logmesh.Online)
-	require.NoError(t, err)
+	s := waitFor(t, g, logmesh.Online)
 	require.Equal(t, "leader", s.Role)
 	require.Equal(t, r.NewLog, s.Log)
 	require.Greater(t, fill(t, g, 3, 10).Index, r.Index)
@@ -261,13 +250,9 @@ func TestDivergenceLeavesTheDirectory(t *testing.T) {
 	c.agree(fill(t, c.group[next], 20, 10).Index)
 	for range 2 {
 		c.start(victim)
-		select {
-		case <-c.group[victim].Done():
-		case <-testContext(t).Done():
-			require.FailNow(t, "it does not see that the log diverges")
-		}
-		require.ErrorContains(t, c.group[victim].Err(), "the log diverges at index")
-		require.ErrorContains(t, c.group[victim].Err(), "Keep the directories of all members")
+		err := waitStopped(t, c.group[victim], "it does not see that the log diverges")
+		require.ErrorContains(t, err, "the log diverges at index")
+		require.ErrorContains(t, err, "Keep the directories of all members")
 		c.stop(victim)
 	}
 	for i := range c.nodes {

@@ -48,8 +48,7 @@ func TestDamagedBlock(t *testing.T) {
 	require.ErrorContains(t, damage, "block 3, at index 385")
 
 	require.NoError(t, c.join(victim))
-	s, err := c.group[victim].Wait(testContext(t), logmesh.Applied(damage.Index-1))
-	require.NoError(t, err, "what is below is replayed meanwhile")
+	s := c.wait(victim, "what is below is replayed meanwhile", logmesh.Applied(damage.Index-1))
 	require.Equal(t, logmesh.PhaseRepairing, s.Phase)
 	require.EqualValues(t, 1, s.Missing)
 	require.Contains(t, texts(s.Alerts), "1 damaged blocks are missing, from index 385 on")

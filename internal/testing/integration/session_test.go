@@ -9,21 +9,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh"
-	"github.com/logmesh/logmesh/internal/ops/kv"
 )
 
 // Without a leader nothing happens to a write, and the error says so. This includes a group
 // that stops meanwhile.
 func TestWriteWithoutLeader(t *testing.T) {
 	t.Parallel()
-	n, err := logmesh.Open(testContext(t), logmesh.Config{Logger: quiet(t)})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, n.Close()) })
-	g, err := n.Join(testContext(t), logmesh.GroupConfig{Key: logmesh.NewKey()}, kv.Machine)
-	require.NoError(t, err)
+	n := openNode(t, logmesh.Config{})
+	g := joinGroup(t, n, logmesh.GroupConfig{Key: logmesh.NewKey()})
 	ctx, cancel := context.WithTimeout(testContext(t), 100*time.Millisecond)
 	defer cancel()
-	_, err = put(ctx, g, "k", "v")
+	_, err := put(ctx, g, "k", "v")
 	require.ErrorIs(t, err, logmesh.ErrNoLeader)
 	require.False(t, errors.As(err, new(*logmesh.UnknownOutcomeError)))
 	ended := make(chan error, 1)
