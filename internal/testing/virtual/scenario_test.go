@@ -1,6 +1,7 @@
 package virtual
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"slices"
@@ -69,13 +70,11 @@ type outcome struct {
 // play runs a scenario in a bubble of its own.
 func play(t *testing.T, s scenario) (o outcome) {
 	t.Helper()
-	w := &world{t: t, joiner: newMember(t, 0, p2ptest.Link{Up: fast, Down: max(s.down, fast*btoi(s.down == 0))})}
+	w := &world{t: t, joiner: newMember(t, 0, p2ptest.Link{Up: fast, Down: cmp.Or(s.down, fast)})}
 	for i, up := range s.up {
 		w.peers = append(w.peers, newMember(t, i+1, p2ptest.Link{Up: up, Down: fast}))
 	}
-	if s.voters == 0 {
-		s.voters = min(len(w.peers), 3)
-	}
+	s.voters = cmp.Or(s.voters, min(len(w.peers), 3))
 	w.log = writeLog(t, w.peers, s.voters, s.entry, s.bytes)
 	for i, p := range w.peers {
 		w.log.fillLedger(p, len(w.log.blocks)-int(s.lacks[i]*float64(len(w.log.blocks))))
@@ -86,13 +85,6 @@ func play(t *testing.T, s scenario) (o outcome) {
 		w.stop()
 	})
 	return o
-}
-
-func btoi(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }
 
 func (w *world) run(s scenario) outcome {
@@ -184,21 +176,12 @@ func raw(t *testing.T, s scenario, bytes int64, shares []float64) (took time.Dur
 			each = append(each, int64(float64(bytes)*x/sum))
 		}
 	}
-	down := s.down
-	if down == 0 {
-		down = fast
-		if !*long && slices.Max(s.up) == slices.Min(s.up) { // the streams do not meet: one says how long all take
-			links, each = links[len(links)-1:], each[len(each)-1:]
-			for i, x := range shares {
-				if x == slices.Max(shares) {
-					each[0] = int64(float64(bytes) * shares[i] / sum)
-				}
-			}
-		}
+	if s.down == 0 && !*long && slices.Max(s.up) == slices.Min(s.up) { // the streams do not meet: one says how long all take
+		links, each = links[len(links)-1:], []int64{slices.Max(each)}
 	}
 	synctest.Test(t, func(t *testing.T) {
 		var err error
-		took, err = plain.Raw(s.roundTrip, p2ptest.Link{Up: fast, Down: down}, links, each)
+		took, err = plain.Raw(s.roundTrip, p2ptest.Link{Up: fast, Down: cmp.Or(s.down, fast)}, links, each)
 		require.NoError(t, err)
 		time.Sleep(time.Minute) // in a bubble
 	})
