@@ -74,66 +74,56 @@ type AccessChanges struct {
 
 const accessExample = `send {"name":"web","right":"read"}`
 
-func (s *Server) access(w http.ResponseWriter, r *http.Request, _ []byte) error {
-	a, err := s.node.Access.Access(r.Context())
-	if err != nil {
-		return err
-	}
-	return writeJSON(w, http.StatusOK, a)
+func (s *Server) access(r *http.Request, _ []byte) (any, error) {
+	return s.node.Access.Access(r.Context())
 }
 
-func (s *Server) keys(w http.ResponseWriter, r *http.Request, _ []byte) error {
-	return writeJSON(w, http.StatusOK, s.node.Access.KeyStatus(r.Context()))
+func (s *Server) keys(r *http.Request, _ []byte) (any, error) {
+	return s.node.Access.KeyStatus(r.Context()), nil
 }
 
 const maxChanges = 10_000
 
-func (s *Server) accessLog(w http.ResponseWriter, r *http.Request, _ []byte) error {
+func (s *Server) accessLog(r *http.Request, _ []byte) (any, error) {
 	limit := 100
 	if given := r.URL.Query().Get("limit"); given != "" {
 		var err error
 		if limit, err = strconv.Atoi(given); err != nil || limit < 1 || limit > maxChanges {
-			return fail(CodeBadRequest, "", "limit must be from 1 to %d", maxChanges)
+			return nil, fail(CodeBadRequest, "", "limit must be from 1 to %d", maxChanges)
 		}
 	}
 	changes, err := s.node.Access.AccessLog(r.Context(), limit)
-	if err != nil {
-		return err
-	}
-	return writeJSON(w, http.StatusOK, AccessChanges{append([]logmesh.AccessChange{}, changes...)})
+	return AccessChanges{append([]logmesh.AccessChange{}, changes...)}, err
 }
 
-func (s *Server) invite(w http.ResponseWriter, r *http.Request, body []byte) error {
+func (s *Server) invite(r *http.Request, body []byte) (any, error) {
 	var q AccessRequest
 	if err := decode(body, accessExample, &q); err != nil {
-		return err
+		return nil, err
 	}
 	t, err := s.node.Access.Invite(r.Context(), logmesh.Invitation{
 		Name: q.Name, Right: q.Right, Nodes: q.Nodes, Expires: time.Duration(q.Expires), For: time.Duration(q.For), Ephemeral: q.Ephemeral,
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return writeJSON(w, http.StatusOK, Secret{Ticket: t.String()})
+	return Secret{Ticket: t.String()}, nil
 }
 
-func (s *Server) newToken(w http.ResponseWriter, r *http.Request, body []byte) error {
+func (s *Server) newToken(r *http.Request, body []byte) (any, error) {
 	var q AccessRequest
 	if err := decode(body, accessExample, &q); err != nil {
-		return err
+		return nil, err
 	}
 	token, err := s.node.Access.NewToken(r.Context(), q.Name, q.Right, time.Duration(q.For))
-	if err != nil {
-		return err
-	}
-	return writeJSON(w, http.StatusOK, Secret{Token: token})
+	return Secret{Token: token}, err
 }
 
 // changeAccess changes rights, and answers with all of them.
-func (s *Server) changeAccess(w http.ResponseWriter, r *http.Request, body []byte) error {
+func (s *Server) changeAccess(r *http.Request, body []byte) (any, error) {
 	var q AccessRequest
 	if err := decode(body, accessExample, &q); err != nil {
-		return err
+		return nil, err
 	}
 	var err error
 	switch a := s.node.Access; path.Base(r.URL.Path) {
@@ -141,7 +131,7 @@ func (s *Server) changeAccess(w http.ResponseWriter, r *http.Request, body []byt
 		err = a.Restrict(r.Context())
 	case "set":
 		if q.Peer == "" || q.Right == 0 {
-			return fail(CodeBadRequest, `send {"peer":"12D3KooW…","right":"read"}`, "the peer or the right is missing")
+			return nil, fail(CodeBadRequest, `send {"peer":"12D3KooW…","right":"read"}`, "the peer or the right is missing")
 		}
 		err = a.SetRight(r.Context(), q.Peer, q.Right, time.Duration(q.For))
 	case "revoke":
@@ -156,10 +146,10 @@ func (s *Server) changeAccess(w http.ResponseWriter, r *http.Request, body []byt
 		if err.Code == CodeRefused && q.RemoveNodes {
 			err.Hint = "nodes that were removed before stay out; `logmesh access` shows the others"
 		}
-		return err
+		return nil, err
 	}
 	now, _ := s.node.Access.Access(r.Context()) // the change is made, also if this node is no member any more
-	return writeJSON(w, http.StatusOK, now)
+	return now, nil
 }
 
 // Access returns the rights of members, invitations and tokens.

@@ -59,15 +59,12 @@ func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 }
 
 // verify compares the states of all members.
-func (s *Server) verify(w http.ResponseWriter, r *http.Request, _ []byte) error {
+func (s *Server) verify(r *http.Request, _ []byte) (any, error) {
 	c, err := s.node.Verify(r.Context())
 	if errors.Is(err, logmesh.ErrAlone) {
-		return fail(CodeRefused, "start the other members", "%v", err)
+		return nil, fail(CodeRefused, "start the other members", "%v", err)
 	}
-	if err != nil {
-		return err
-	}
-	return writeJSON(w, http.StatusOK, c)
+	return c, err
 }
 
 // Verify compares the states of all members at one index.

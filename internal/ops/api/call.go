@@ -20,24 +20,24 @@ type Called struct {
 
 // call runs a procedure. The body is its argument. This node must run the procedure's machine, because only the program
 // knows the types.
-func (s *Server) call(w http.ResponseWriter, r *http.Request, body []byte) error {
+func (s *Server) call(r *http.Request, body []byte) (any, error) {
 	name, host := strings.TrimPrefix(r.URL.Path, callPath), s.node.Tables
 	id, err := requestID(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if strings.HasPrefix(name, "collections.") { // their arguments can name any rows, also those of tokens
-		return fail(CodeDenied, "define a procedure of your own that uses the collection", "the procedures of locks and queues are for members only")
+		return nil, fail(CodeDenied, "define a procedure of your own that uses the collection", "the procedures of locks and queues are for members only")
 	}
 	var of, to reflect.Type
 	if err := host.ViewLocal(r.Context(), func(v machine.View) error {
 		of, to = machine.Types(v, name)
 		return nil
 	}); err != nil {
-		return err
+		return nil, err
 	}
 	if of == nil {
-		return fail(CodeNoType, "ask a node whose program has it; its name is MACHINE.PROCEDURE", "this node's program has no procedure %.200q, so it does not know the types of argument and result", name)
+		return nil, fail(CodeNoType, "ask a node whose program has it; its name is MACHINE.PROCEDURE", "this node's program has no procedure %.200q, so it does not know the types of argument and result", name)
 	}
 	if len(body) == 0 {
 		body = []byte("null")
@@ -51,7 +51,7 @@ func (s *Server) call(w http.ResponseWriter, r *http.Request, body []byte) error
 		err = CheckKey(pair.Key)
 	}
 	if err != nil {
-		return fail(CodeBadRequest, "", "the body is no argument of %s: %v", name, err)
+		return nil, fail(CodeBadRequest, "", "the body is no argument of %s: %v", name, err)
 	}
 	var result []byte
 	if id == "" {
@@ -63,7 +63,7 @@ func (s *Server) call(w http.ResponseWriter, r *http.Request, body []byte) error
 	}
 	done, err := groupStore{host}.written(r.Context(), false, err)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return writeJSON(w, http.StatusOK, Called{value.FormOf(to).AppendJSON(nil, result), done.Index})
+	return Called{value.FormOf(to).AppendJSON(nil, result), done.Index}, nil
 }

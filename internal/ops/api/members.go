@@ -31,19 +31,19 @@ type MemberChange struct {
 	KeepInvitation bool `json:"keep_invitation,omitempty"` // remove: the invitation by which the member came does not end
 }
 
-func (s *Server) members(w http.ResponseWriter, _ *http.Request, _ []byte) error {
-	return writeJSON(w, http.StatusOK, s.node.Members.Members())
+func (s *Server) members(_ *http.Request, _ []byte) (any, error) {
+	return s.node.Members.Members(), nil
 }
 
 // change changes the membership, and answers with the new one.
-func (s *Server) change(w http.ResponseWriter, r *http.Request, body []byte) error {
+func (s *Server) change(r *http.Request, body []byte) (any, error) {
 	var c MemberChange
 	if err := decode(body, `send {"raft_id":"0123456789abcdef"}, as GET /v1/members has it, or {"voters":5}`, &c); err != nil {
-		return err
+		return nil, err
 	}
 	what := path.Base(r.URL.Path)
 	if target := what == "target"; target != (c.RaftID == 0) || target != (c.Voters != 0) {
-		return fail(CodeBadRequest, `target takes {"voters":5}, the others {"raft_id":"0123456789abcdef"}`, "a change with the wrong fields")
+		return nil, fail(CodeBadRequest, `target takes {"voters":5}, the others {"raft_id":"0123456789abcdef"}`, "a change with the wrong fields")
 	}
 	var err error
 	switch m := s.node.Members; what {
@@ -61,17 +61,17 @@ func (s *Server) change(w http.ResponseWriter, r *http.Request, body []byte) err
 		err = m.SetVoters(r.Context(), c.Voters)
 	}
 	if err != nil {
-		return ofMembership(err)
+		return nil, ofMembership(err)
 	}
-	return s.members(w, r, nil)
+	return s.members(r, nil)
 }
 
 // leave removes this node from the group. The group is closed when it answers.
-func (s *Server) leave(w http.ResponseWriter, r *http.Request, _ []byte) error {
+func (s *Server) leave(r *http.Request, _ []byte) (any, error) {
 	if err := s.node.Members.Leave(r.Context()); err != nil {
-		return ofMembership(err)
+		return nil, ofMembership(err)
 	}
-	return writeJSON(w, http.StatusOK, struct{}{})
+	return struct{}{}, nil
 }
 
 // ofMembership adds the hint for changes of the membership to an error.

@@ -52,13 +52,13 @@ func (n *Node) services() []status.MeshService {
 	return n.Services()
 }
 
-func (s *Server) mesh(w http.ResponseWriter, _ *http.Request, _ []byte) error {
+func (s *Server) mesh(_ *http.Request, _ []byte) (any, error) {
 	out := Mesh{Nodes: []MeshNode{}, Services: s.node.services()}
 	peers, _ := s.node.Network.Lookup("")
 	for _, p := range peers {
 		out.Nodes = append(out.Nodes, MeshNode{p.ID, p.Tags, p.RTT})
 	}
-	return writeJSON(w, http.StatusOK, out)
+	return out, nil
 }
 
 func (s *Server) meshHost(members bool) mesh.Host {

@@ -33,16 +33,16 @@ func splitSyncs(all []logmesh.SyncStatus) Syncs {
 	return Syncs{Last: append([]logmesh.SyncStatus{}, all...)}
 }
 
-func (s *Server) peers(w http.ResponseWriter, _ *http.Request, _ []byte) error {
-	return writeJSON(w, http.StatusOK, Peers{Peers: s.node.Peers(), Unreachable: s.node.Status().Unreachable})
+func (s *Server) peers(_ *http.Request, _ []byte) (any, error) {
+	return Peers{Peers: s.node.Peers(), Unreachable: s.node.Status().Unreachable}, nil
 }
 
-func (s *Server) syncs(w http.ResponseWriter, r *http.Request, _ []byte) error {
+func (s *Server) syncs(r *http.Request, _ []byte) (any, error) {
 	cells, err := cellsOf(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return writeJSON(w, http.StatusOK, splitSyncs(s.node.Syncs(cells)))
+	return splitSyncs(s.node.Syncs(cells)), nil
 }
 
 // cellsOf returns the maximum number of cells that a request wants in a map of the log.

@@ -40,21 +40,21 @@ func collectionOf(r *http.Request) (c collection, err error) {
 }
 
 // records returns a page of a table in JSON.
-func (s *Server) records(w http.ResponseWriter, r *http.Request, _ []byte) error {
+func (s *Server) records(r *http.Request, _ []byte) (any, error) {
 	if err := parameters(r, "machine", "table", "of", "key", "from", "to", "index", "by", "after", "limit", "read", "min_index", "timeout"); err != nil {
-		return err
+		return nil, err
 	}
 	c, err := collectionOf(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	read, err := s.readOf(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	p := tables.Page{After: queryOf(r).Get("after"), Bytes: pageBytes}
 	if p.Limit, err = numberOf(r, "limit", defaultItems, 1, MaxPage); err != nil {
-		return err
+		return nil, err
 	}
 	page := Records{Rows: []tables.Record{}}
 	var wrong error
@@ -63,10 +63,7 @@ func (s *Server) records(w http.ResponseWriter, r *http.Request, _ []byte) error
 		rows, more, err := c.read(v, p)
 		page.Rows, page.More, wrong = append(page.Rows, rows...), more, err
 	})
-	if err = errors.Join(err, wrong); err != nil {
-		return err
-	}
-	return writeJSON(w, http.StatusOK, page)
+	return page, errors.Join(err, wrong)
 }
 
 func (c *collection) read(v machine.View, p tables.Page) (rows []tables.Record, more bool, err error) {

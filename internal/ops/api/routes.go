@@ -22,7 +22,21 @@ const (
 type route struct {
 	methods []string
 	kind    kind
-	serve   func(s *Server, w http.ResponseWriter, r *http.Request, body []byte) error
+	serve   handler
+}
+
+// handler answers a request, or returns an error before it has written anything.
+type handler func(s *Server, w http.ResponseWriter, r *http.Request, body []byte) error
+
+// asJSON returns a handler that answers with the result of f in JSON, unless f fails.
+func asJSON(f func(s *Server, r *http.Request, body []byte) (any, error)) handler {
+	return func(s *Server, w http.ResponseWriter, r *http.Request, body []byte) error {
+		result, err := f(s, r, body)
+		if err != nil {
+			return err
+		}
+		return writeJSON(w, http.StatusOK, result)
+	}
 }
 
 type kind int
@@ -46,40 +60,40 @@ var routes = map[string]route{
 	"/livez":                 {reading, simple, (*Server).livez},
 	"/metrics":               {reading, simple, (*Server).metrics},
 	"/readyz":                {reading, simple, (*Server).readyz},
-	"/v1/access":             {reading, limited, (*Server).access},
-	"/v1/access/invite":      {onlyPost, limited, (*Server).invite},
-	"/v1/access/keys":        {reading, limited, (*Server).keys},
-	"/v1/access/log":         {reading, limited, (*Server).accessLog},
-	"/v1/access/restrict":    {onlyPost, limited, (*Server).changeAccess},
-	"/v1/access/revoke":      {onlyPost, limited, (*Server).changeAccess},
-	"/v1/access/set":         {onlyPost, limited, (*Server).changeAccess},
-	"/v1/access/token":       {onlyPost, limited, (*Server).newToken},
+	"/v1/access":             {reading, limited, asJSON((*Server).access)},
+	"/v1/access/invite":      {onlyPost, limited, asJSON((*Server).invite)},
+	"/v1/access/keys":        {reading, limited, asJSON((*Server).keys)},
+	"/v1/access/log":         {reading, limited, asJSON((*Server).accessLog)},
+	"/v1/access/restrict":    {onlyPost, limited, asJSON((*Server).changeAccess)},
+	"/v1/access/revoke":      {onlyPost, limited, asJSON((*Server).changeAccess)},
+	"/v1/access/set":         {onlyPost, limited, asJSON((*Server).changeAccess)},
+	"/v1/access/token":       {onlyPost, limited, asJSON((*Server).newToken)},
 	"/v1/backup":             {reading, streamed, (*Server).backup},
-	"/v1/call/{procedure}":   {onlyPost, limited, (*Server).call},
+	"/v1/call/{procedure}":   {onlyPost, limited, asJSON((*Server).call)},
 	"/v1/events":             {reading, streamed, (*Server).events},
-	"/v1/kv":                 {[]string{http.MethodGet, http.MethodHead, http.MethodPost}, limited, (*Server).serveKeys},
+	"/v1/kv":                 {[]string{http.MethodGet, http.MethodHead, http.MethodPost}, limited, asJSON((*Server).serveKeys)},
 	"/v1/kv/{key}":           {[]string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodDelete}, limited, (*Server).serveKey},
-	"/v1/leave":              {onlyPost, limited, (*Server).leave},
+	"/v1/leave":              {onlyPost, limited, asJSON((*Server).leave)},
 	"/v1/live":               {reading, streamed, (*Server).live},
-	"/v1/members":            {reading, limited, (*Server).members},
-	"/v1/members/promote":    {onlyPost, limited, (*Server).change},
-	"/v1/members/remove":     {onlyPost, limited, (*Server).change},
-	"/v1/members/target":     {onlyPost, limited, (*Server).change},
-	"/v1/members/transfer":   {onlyPost, limited, (*Server).change},
-	"/v1/mesh":               {reading, simple, (*Server).mesh},
+	"/v1/members":            {reading, limited, asJSON((*Server).members)},
+	"/v1/members/promote":    {onlyPost, limited, asJSON((*Server).change)},
+	"/v1/members/remove":     {onlyPost, limited, asJSON((*Server).change)},
+	"/v1/members/target":     {onlyPost, limited, asJSON((*Server).change)},
+	"/v1/members/transfer":   {onlyPost, limited, asJSON((*Server).change)},
+	"/v1/mesh":               {reading, simple, asJSON((*Server).mesh)},
 	"/v1/mesh/call":          {onlyPost, streamed, (*Server).meshCall},
 	"/v1/mesh/tail":          {reading, streamed, (*Server).meshTail},
 	"/v1/openapi.json":       {reading, simple, (*Server).openapi},
-	"/v1/peers":              {reading, simple, (*Server).peers},
-	"/v1/rows":               {reading, limited, (*Server).rows},
-	"/v1/status":             {reading, simple, (*Server).status},
-	"/v1/support":            {reading, simple, (*Server).support},
-	"/v1/sync":               {reading, simple, (*Server).syncs},
-	"/v1/table":              {reading, limited, (*Server).records},
-	"/v1/tables":             {reading, limited, (*Server).tables},
-	"/v1/transaction":        {onlyPost, limited, (*Server).transaction},
-	"/v1/tune":               {onlyPost, simple, (*Server).tune},
-	"/v1/verify":             {onlyPost, limited, (*Server).verify},
+	"/v1/peers":              {reading, simple, asJSON((*Server).peers)},
+	"/v1/rows":               {reading, limited, asJSON((*Server).rows)},
+	"/v1/status":             {reading, simple, asJSON((*Server).status)},
+	"/v1/support":            {reading, simple, asJSON((*Server).support)},
+	"/v1/sync":               {reading, simple, asJSON((*Server).syncs)},
+	"/v1/table":              {reading, limited, asJSON((*Server).records)},
+	"/v1/tables":             {reading, limited, asJSON((*Server).tables)},
+	"/v1/transaction":        {onlyPost, limited, asJSON((*Server).transaction)},
+	"/v1/tune":               {onlyPost, simple, asJSON((*Server).tune)},
+	"/v1/verify":             {onlyPost, limited, asJSON((*Server).verify)},
 	"/v1/watch":              {reading, streamed, (*Server).watchTable},
 	"/v1/watch/ticket":       {onlyPost, simple, (*Server).newTicket},
 }
@@ -179,17 +193,17 @@ type Support struct {
 	Goroutines string `json:"goroutines"` // the stacks of all goroutines
 }
 
-func (s *Server) support(w http.ResponseWriter, _ *http.Request, _ []byte) error {
+func (s *Server) support(_ *http.Request, _ []byte) (any, error) {
 	var out Support
 	if s.node.Log != nil {
 		out.Log = string(s.node.Log())
 	}
 	var stacks bytes.Buffer
 	if err := runtimepprof.Lookup("goroutine").WriteTo(&stacks, 1); err != nil {
-		return err
+		return nil, err
 	}
 	out.Goroutines = stacks.String()
-	return writeJSON(w, http.StatusOK, out)
+	return out, nil
 }
 
 // Support returns the newest log records and the goroutines of a node.

@@ -231,8 +231,8 @@ func NotReady(st logmesh.Status) string {
 	return ""
 }
 
-func (s *Server) status(w http.ResponseWriter, _ *http.Request, _ []byte) error {
-	return writeJSON(w, http.StatusOK, s.node.Status())
+func (s *Server) status(_ *http.Request, _ []byte) (any, error) {
+	return s.node.Status(), nil
 }
 
 // Tuning has the settings that can be changed while a node runs.
@@ -240,16 +240,16 @@ type Tuning struct {
 	ServeRate *int64 `json:"serve_rate"` // limit of the bytes per second sent to members that catch up; 0: none
 }
 
-func (s *Server) tune(w http.ResponseWriter, _ *http.Request, body []byte) error {
+func (s *Server) tune(_ *http.Request, body []byte) (any, error) {
 	var t Tuning
 	if err := decode(body, `send {"serve_rate":8388608}`, &t); err != nil {
-		return err
+		return nil, err
 	}
 	if t.ServeRate == nil || *t.ServeRate < 0 {
-		return fail(CodeBadRequest, "", "serve_rate must be 0 (no limit) or more, in bytes per second")
+		return nil, fail(CodeBadRequest, "", "serve_rate must be 0 (no limit) or more, in bytes per second")
 	}
 	s.node.SetServeRate(*t.ServeRate)
-	return writeJSON(w, http.StatusOK, t)
+	return t, nil
 }
 
 func writeText(w http.ResponseWriter, status int, text string) error {

@@ -139,11 +139,11 @@ func (s *Server) hasApplied(ctx context.Context, index codec.Index) bool {
 }
 
 // serveKeys handles requests for several keys.
-func (s *Server) serveKeys(w http.ResponseWriter, r *http.Request, body []byte) error {
+func (s *Server) serveKeys(r *http.Request, body []byte) (any, error) {
 	if r.Method == http.MethodPost {
-		return s.putAll(r.Context(), w, body)
+		return s.putAll(r.Context(), body)
 	}
-	return s.scan(w, r)
+	return s.scan(r)
 }
 
 // Items is the body of a POST to /v1/kv.
@@ -151,47 +151,36 @@ type Items struct {
 	Items []Item `json:"items"`
 }
 
-func (s *Server) putAll(ctx context.Context, w http.ResponseWriter, body []byte) error {
+func (s *Server) putAll(ctx context.Context, body []byte) (any, error) {
 	const hint = `send {"items":[{"key":"a","value_base64":"YQ=="}]}`
 	var all Items
 	if err := decode(body, hint, &all); err != nil {
-		return err
+		return nil, err
 	}
 	size := 0
 	for _, item := range all.Items {
 		if err := CheckKey(item.Key); err != nil {
-			return err
+			return nil, err
 		}
 		size += len(item.Key) + len(item.Value) + ItemBytes
 	}
 	switch {
 	case len(all.Items) == 0:
-		return fail(CodeBadRequest, hint, "there are no items")
+		return nil, fail(CodeBadRequest, hint, "there are no items")
 	case size > MaxBatch && len(all.Items) > 1:
-		return fail(CodeTooLarge, "send fewer items at once", "the keys and values have %d bytes, with %d for each item; at most %d are allowed", size, ItemBytes, MaxBatch)
+		return nil, fail(CodeTooLarge, "send fewer items at once", "the keys and values have %d bytes, with %d for each item; at most %d are allowed", size, ItemBytes, MaxBatch)
 	case len(all.Items[0].Value) > MaxValue:
-		return fail(CodeTooLarge, "split it, or keep it elsewhere and its address here", "the value has more than %d bytes", MaxValue)
+		return nil, fail(CodeTooLarge, "split it, or keep it elsewhere and its address here", "the value has more than %d bytes", MaxValue)
 	}
-	done, err := s.node.Store.PutAll(ctx, all.Items)
-	if err != nil {
-		return err
-	}
-	return writeJSON(w, http.StatusOK, done)
+	return s.node.Store.PutAll(ctx, all.Items)
 }
 
-func (s *Server) scan(w http.ResponseWriter, r *http.Request) error {
+func (s *Server) scan(r *http.Request) (any, error) {
 	q, err := s.scanOf(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	page, err := s.node.Store.Scan(r.Context(), q)
-	if err != nil {
-		return err
-	}
-	if page.Items == nil {
-		page.Items = []Item{}
-	}
-	return writeJSON(w, http.StatusOK, page)
+	return s.node.Store.Scan(r.Context(), q)
 }
 
 // queryOf returns the parameters of a request. Server.limited has parsed them once, unless they are malformed.

@@ -35,34 +35,31 @@ type RowQuery struct {
 }
 
 // tables returns the tables of the group.
-func (s *Server) tables(w http.ResponseWriter, r *http.Request, _ []byte) error {
+func (s *Server) tables(r *http.Request, _ []byte) (any, error) {
 	read, err := s.readsTables(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	all := Tables{Tables: []tables.Table{}}
 	err = groupStore{s.node.Tables}.view(r.Context(), read, func(v machine.View) {
 		all.Tables, all.Index = append(all.Tables, tables.List(v)...), v.Index()
 	})
-	if err != nil {
-		return err
-	}
-	return writeJSON(w, http.StatusOK, all)
+	return all, err
 }
 
 // rows returns a page of a table.
-func (s *Server) rows(w http.ResponseWriter, r *http.Request, _ []byte) error {
+func (s *Server) rows(r *http.Request, _ []byte) (any, error) {
 	read, err := s.readsTables(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	values := r.URL.Query()
 	q := tables.Query{Table: tables.Table{Machine: values.Get("machine"), Name: values.Get("table")}, Bytes: pageBytes}
 	if q.After, err = base64.RawURLEncoding.DecodeString(values.Get("after")); err != nil {
-		return fail(CodeBadRequest, "use the id of a row", "after is not base64url: %v", err)
+		return nil, fail(CodeBadRequest, "use the id of a row", "after is not base64url: %v", err)
 	}
 	if q.Limit, err = numberOf(r, "limit", defaultItems, 1, MaxPage); err != nil {
-		return err
+		return nil, err
 	}
 	page := Rows{Rows: []tables.Row{}}
 	err = groupStore{s.node.Tables}.view(r.Context(), read, func(v machine.View) {
@@ -74,10 +71,7 @@ func (s *Server) rows(w http.ResponseWriter, r *http.Request, _ []byte) error {
 			page.Rows = append(page.Rows, row)
 		}
 	})
-	if err != nil {
-		return err
-	}
-	return writeJSON(w, http.StatusOK, page)
+	return page, err
 }
 
 func (s *Server) readsTables(r *http.Request) (Read, error) {

@@ -120,27 +120,27 @@ func (t *Transaction) check() error {
 }
 
 // transaction changes keys under conditions.
-func (s *Server) transaction(w http.ResponseWriter, r *http.Request, body []byte) error {
+func (s *Server) transaction(r *http.Request, body []byte) (any, error) {
 	var t Transaction
 	if err := decode(body, `send {"if":[{"key":"a","exists":false}],"set":[{"key":"a","value_base64":"YQ=="}]}`, &t); err != nil {
-		return err
+		return nil, err
 	}
 	id, err := requestID(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := t.check(); err != nil {
-		return err
+		return nil, err
 	}
 	if slices.ContainsFunc(t.If, func(c Condition) bool { return !s.hasApplied(r.Context(), c.UnchangedSince) }) {
 		// The client has read from a node that is ahead of this one.
 		if err := s.node.Tables.View(r.Context(), func(machine.View) error { return nil }); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	request, err := json.Marshal(t)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	_, err = s.once(r.Context(), id, request, func(tx *machine.Tx) ([]byte, error) {
 		for i := range t.If {
@@ -156,9 +156,5 @@ func (s *Server) transaction(w http.ResponseWriter, r *http.Request, body []byte
 		}
 		return nil, nil
 	})
-	done, err := groupStore{s.node.Tables}.written(r.Context(), false, err)
-	if err != nil {
-		return err
-	}
-	return writeJSON(w, http.StatusOK, done)
+	return groupStore{s.node.Tables}.written(r.Context(), false, err)
 }
