@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"iter"
 	"net/http"
 	"net/url"
@@ -32,19 +31,15 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request, _ []byte) error 
 	if err != nil {
 		return err
 	}
-	st, done, err := s.open(w, r)
-	if err != nil {
-		return err
-	}
-	defer done()
-	if foreign != "" {
-		gap := logmesh.Event{Time: time.Now(), Type: status.EventGap, Text: "the node or its group was started anew since " + foreign}
-		if s.sendEvent(st, gap) != nil {
-			return nil
+	return s.serveStream(w, r, s.watchers, func(st *stream) {
+		if foreign != "" {
+			gap := logmesh.Event{Time: time.Now(), Type: status.EventGap, Text: "the node or its group was started anew since " + foreign}
+			if s.sendEvent(st, gap) != nil {
+				return
+			}
 		}
-	}
-	s.follow(st, after)
-	return nil
+		s.follow(st, after)
+	})
 }
 
 // follow sends events until the client disconnects or is too slow, or the server ends.
@@ -66,21 +61,14 @@ func (s *Server) follow(st *stream, after uint64) {
 }
 
 func (s *Server) sendEvent(st *stream, e logmesh.Event) error {
-	data, err := json.Marshal(e)
-	if err != nil {
-		return err
-	}
-	return st.event(s.node.Boot+"-"+strconv.FormatUint(e.ID, 10), string(e.Type), data)
+	return st.eventJSON(s.node.Boot+"-"+strconv.FormatUint(e.ID, 10), string(e.Type), e)
 }
 
 // cursorOf returns the event after which to continue: that of Last-Event-ID or after,
 // or otherwise the newest. foreign is a cursor from another start of the node. All
 // stored events are then new.
 func (s *Server) cursorOf(r *http.Request) (after uint64, foreign string, err error) {
-	text := r.Header.Get("Last-Event-ID")
-	if text == "" {
-		text = r.URL.Query().Get("after")
-	}
+	text := lastEventID(r)
 	if text == "" {
 		return s.node.Events.LastEvent(), "", nil
 	}

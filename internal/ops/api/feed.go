@@ -133,7 +133,7 @@ func (f *feed) read(v machine.View, c collection) error {
 			close(f.begun)
 		}
 	case len(rows) > 0:
-		p := part{index, appendRows(nil, rows, f.id(index))}
+		p := part{index, rowEvents(rows, f.id(index))}
 		f.parts = append(f.parts, p)
 		f.size += len(p.events)
 		for f.size > min(maxParts, int(f.users.Load())*userShare) {

@@ -86,25 +86,13 @@ func (s *Server) meshTail(w http.ResponseWriter, r *http.Request, _ []byte) erro
 	if err != nil {
 		return err
 	}
-	st, done, err := s.open(w, r)
-	if err != nil {
-		return err
-	}
-	defer done()
-	for item := range (mesh.Stream[[]byte]{Name: name}).Consume(st.ctx, s.meshHost(members)) {
-		if sendJSON(st, "item", MeshItem{item.From.ID, valueText(item.Value), item.Missed}) != nil {
-			break
+	return s.serveStream(w, r, s.watchers, func(st *stream) {
+		for item := range (mesh.Stream[[]byte]{Name: name}).Consume(st.ctx, s.meshHost(members)) {
+			if st.eventJSON("", "item", MeshItem{item.From.ID, valueText(item.Value), item.Missed}) != nil {
+				break
+			}
 		}
-	}
-	return nil
-}
-
-func sendJSON(st *stream, name string, v any) error {
-	data, err := json.Marshal(v)
-	if err != nil {
-		return err
-	}
-	return st.event("", name, data)
+	})
 }
 
 // meshCall calls a function and sends its results. The last event is the error, or "end".
@@ -124,28 +112,24 @@ func (s *Server) meshCall(w http.ResponseWriter, r *http.Request, body []byte) e
 	if err != nil {
 		return err
 	}
-	st, done, err := s.open(w, r)
-	if err != nil {
-		return err
-	}
-	defer done()
-	ctx, cancel := context.WithTimeout(st.ctx, timeout)
-	defer cancel()
-	for b, err := range (mesh.Function[any, []byte]{Name: c.Function}).CallSeq(ctx, s.meshHost(c.Members), argument) {
-		if err != nil {
-			e := fail(CodeRejected, "", "%v", err)
-			if ctx.Err() != nil {
-				e = fail(CodeTimeout, "`logmesh mesh list` shows who serves the function", "%v", err)
+	return s.serveStream(w, r, s.watchers, func(st *stream) {
+		ctx, cancel := context.WithTimeout(st.ctx, timeout)
+		defer cancel()
+		for b, err := range (mesh.Function[any, []byte]{Name: c.Function}).CallSeq(ctx, s.meshHost(c.Members), argument) {
+			if err != nil {
+				e := fail(CodeRejected, "", "%v", err)
+				if ctx.Err() != nil {
+					e = fail(CodeTimeout, "`logmesh mesh list` shows who serves the function", "%v", err)
+				}
+				_ = st.eventJSON("", "error", e) // on an error the client has disconnected
+				return
 			}
-			_ = sendJSON(st, "error", e) // on an error the client has disconnected
-			return nil
+			if st.eventJSON("", "result", MeshItem{Value: valueText(b)}) != nil {
+				return
+			}
 		}
-		if sendJSON(st, "result", MeshItem{Value: valueText(b)}) != nil {
-			return nil
-		}
-	}
-	_ = sendJSON(st, "end", struct{}{}) // as above
-	return nil
+		_ = st.eventJSON("", "end", struct{}{}) // as above
+	})
 }
 
 // valueOf decodes JSON, with whole numbers as integers. Nothing is null.

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -36,22 +37,18 @@ type stream struct {
 	takeTime time.Duration
 }
 
-// open starts a stream. done must be called when it ends.
-func (s *Server) open(w http.ResponseWriter, r *http.Request) (st *stream, done func(), err error) {
-	return s.openAmong(s.watchers, w, r)
-}
-
-// openAmong starts a stream that takes one of some tokens.
-func (s *Server) openAmong(tokens chan struct{}, w http.ResponseWriter, r *http.Request) (st *stream, done func(), err error) {
+// serveStream answers with a stream, which ends when send returns. The stream holds one of the tokens meanwhile.
+// An error means that send was not called.
+func (s *Server) serveStream(w http.ResponseWriter, r *http.Request, tokens chan struct{}, send func(*stream)) error {
 	select {
 	case tokens <- struct{}{}:
 	default:
 		w.Header().Set("Retry-After", "5")
-		return nil, nil, fail(CodeBusy, "close one, or try again later", "%d watchers are served already", cap(tokens))
+		return fail(CodeBusy, "close one, or try again later", "%d watchers are served already", cap(tokens))
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	stop := context.AfterFunc(s.ending, cancel)
-	st = &stream{w: w, rc: http.NewResponseController(w), ctx: ctx, takeTime: s.takeTime, revoked: func() bool { return s.revoked(r) }}
+	st := &stream{w: w, rc: http.NewResponseController(w), ctx: ctx, takeTime: s.takeTime, revoked: func() bool { return s.revoked(r) }}
 	st.silence = time.AfterFunc(transport.AliveEvery, func() {
 		if st.comment() != nil {
 			cancel()
@@ -66,28 +63,42 @@ func (s *Server) openAmong(tokens chan struct{}, w http.ResponseWriter, r *http.
 	if r.Method == http.MethodHead {
 		cancel() // the answer has no body
 	}
-	done = func() { stop(); cancel(); st.close(); <-tokens }
-	st.mu.Lock()
-	err = st.flush() // the client gets the header at once
-	st.mu.Unlock()
-	if err != nil {
-		done()
-		return nil, nil, err
+	defer func() { stop(); cancel(); st.close(); <-tokens }()
+	if err := st.send(); err != nil { // the client gets the header at once
+		return err
 	}
-	return st, done, nil
+	send(st)
+	return nil
+}
+
+// appendEvent appends an event with one line of data. id may be empty.
+func appendEvent(b []byte, id, name string, data []byte) []byte {
+	if id != "" {
+		b = fmt.Appendf(b, "id: %s\n", id)
+	}
+	return fmt.Appendf(b, "event: %s\ndata: %s\n\n", name, data)
+}
+
+// lastEventID returns the id of the event after which a client wants to continue, or "".
+func lastEventID(r *http.Request) string {
+	return cmp.Or(r.Header.Get("Last-Event-ID"), r.URL.Query().Get("after"))
 }
 
 // event sends an event with one line of data. id may be empty.
 func (st *stream) event(id, name string, data []byte) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if id != "" {
-		st.buf.WriteString("id: " + id + "\n")
-	}
-	st.buf.WriteString("event: " + name + "\ndata: ")
-	st.buf.Write(data)
-	st.buf.WriteString("\n\n")
+	st.buf.Write(appendEvent(st.buf.AvailableBuffer(), id, name, data))
 	return st.flush()
+}
+
+// eventJSON sends an event whose data is v in JSON.
+func (st *stream) eventJSON(id, name string, v any) error {
+	data, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return st.event(id, name, data)
 }
 
 // send sends events that are encoded. The client must read each part in time.
@@ -157,17 +168,11 @@ func (s *Server) live(w http.ResponseWriter, r *http.Request, _ []byte) error {
 		return err
 	}
 	every = (every + tickEvery - 1).Truncate(tickEvery) // up to a whole tick
-	st, done, err := s.open(w, r)
-	if err != nil {
-		return err
-	}
-	defer done()
-	s.watch(st, cells, every)
-	return nil
+	return s.serveStream(w, r, s.watchers, func(st *stream) { s.sendPictures(st, cells, every) })
 }
 
-// watch sends pictures until the client disconnects or is too slow, or the server ends.
-func (s *Server) watch(st *stream, cells int, every time.Duration) {
+// sendPictures sends pictures until the client disconnects or is too slow, or the server ends.
+func (s *Server) sendPictures(st *stream, cells int, every time.Duration) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var seen []byte

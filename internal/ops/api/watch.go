@@ -36,19 +36,20 @@ const (
 	pageRows = 200
 )
 
-func appendRows(b []byte, rows []tables.Record, id string) []byte {
+// rowEvents returns an event for each row. The last one has the id, which may be empty.
+func rowEvents(rows []tables.Record, id string) (events []byte) {
 	for i, r := range rows {
-		if i == len(rows)-1 && id != "" {
-			b = append(append(append(b, "id: "...), id...), '\n')
+		rowID, name := "", "row"
+		if i == len(rows)-1 {
+			rowID = id
 		}
-		name := "row"
 		if r.Value == nil {
 			name = "delete"
 		}
 		data, _ := json.Marshal(r) // value.Form makes valid JSON
-		b = fmt.Appendf(b, "event: %s\ndata: %s\n\n", name, data)
+		events = appendEvent(events, rowID, name, data)
 	}
-	return b
+	return events
 }
 
 func momentEvent(id, name string, index codec.Index) []byte {
@@ -81,28 +82,21 @@ func (s *Server) watchTable(w http.ResponseWriter, r *http.Request, _ []byte) er
 	if err != nil {
 		return err
 	}
-	st, done, err := s.openAmong(s.readers, w, r)
-	if err != nil {
-		return err
-	}
-	defer done()
-	f, leave := s.feeds.join(&s.node, c, log)
-	defer leave()
-	select {
-	case <-f.begun:
-	case <-f.done:
-	case <-st.ctx.Done():
-	}
-	s.sendChanges(st, f, c, at)
-	return nil
+	return s.serveStream(w, r, s.readers, func(st *stream) {
+		f, leave := s.feeds.join(&s.node, c, log)
+		defer leave()
+		select {
+		case <-f.begun:
+		case <-f.done:
+		case <-st.ctx.Done():
+		}
+		s.sendChanges(st, f, c, at)
+	})
 }
 
 // watchedUntil returns the index in the id of the client's last event, or 0 if there is none from this log.
 func watchedUntil(r *http.Request, log string) (codec.Index, error) {
-	text := r.Header.Get("Last-Event-ID")
-	if text == "" {
-		text = r.URL.Query().Get("after")
-	}
+	text := lastEventID(r)
 	if text == "" {
 		return 0, nil
 	}
@@ -185,7 +179,7 @@ func (p *pass) send(read func(machine.View, *tables.Collection) ([]tables.Record
 	if err != nil || len(rows) == 0 {
 		return err
 	}
-	return p.st.send(appendRows(nil, rows, ""))
+	return p.st.send(rowEvents(rows, ""))
 }
 
 // sendChanged sends the rows that have changed since an index. It returns false if this node does not remember them all.
