@@ -6,8 +6,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -125,7 +125,7 @@ func (c *Client) SetServeRate(ctx context.Context, bytesPerSec int64) error {
 
 // Get reads a key. A missing key is not an error.
 func (c *Client) Get(ctx context.Context, key string, read Read) (Value, error) {
-	a, err := c.do(ctx, request{path: transport.KeyPath(key), query: url.Values{"read": {string(read)}}}, nil)
+	a, err := c.do(ctx, request{path: transport.KeyPath(key), query: url.Values{"read": {string(read)}}})
 	if errors.Is(err, &Error{Code: CodeNotFound}) && a.index != 0 {
 		return Value{Index: a.index}, nil
 	}
@@ -200,20 +200,21 @@ type answer struct {
 
 // call sends r and decodes the answer.
 func call[T any](ctx context.Context, c *Client, r request) (out T, err error) {
-	_, err = c.do(ctx, r, &out)
-	return out, err
+	a, err := c.do(ctx, r)
+	if err != nil {
+		return out, err
+	}
+	if err := json.Unmarshal(a.body, &out); err != nil {
+		return out, fail(CodeInternal, "is it a logmesh node of this version?", "%s answered nonsense: %v", c.addr.Name, err)
+	}
+	return out, nil
 }
 
-// do sends r and reads the whole answer. It decodes the answer into out if that is not
-// nil.
-func (c *Client) do(ctx context.Context, r request, out any) (answer, error) {
-	req, err := c.build(ctx, r)
+// do sends r and reads the whole answer.
+func (c *Client) do(ctx context.Context, r request) (answer, error) {
+	resp, err := c.send(ctx, r)
 	if err != nil {
 		return answer{}, err
-	}
-	resp, err := c.http.Do(req)
-	if err != nil {
-		return answer{}, c.broken(r, err)
 	}
 	defer resp.Body.Close() //nolint:errcheck // the body is only read
 	index, _ := strconv.ParseUint(resp.Header.Get(transport.IndexHeader), 10, 64)
@@ -227,15 +228,11 @@ func (c *Client) do(ctx context.Context, r request, out any) (answer, error) {
 	if resp.StatusCode != http.StatusOK {
 		return a, c.failed(resp.StatusCode, a.body)
 	}
-	if out != nil {
-		if err := json.Unmarshal(a.body, out); err != nil {
-			return a, fail(CodeInternal, "is it a logmesh node of this version?", "%s answered nonsense: %v", c.addr.Name, err)
-		}
-	}
 	return a, nil
 }
 
-func (c *Client) build(ctx context.Context, r request) (*http.Request, error) {
+// send sends r, and returns when the answer begins.
+func (c *Client) send(ctx context.Context, r request) (*http.Response, error) {
 	query := url.Values{}
 	if r.query != nil {
 		query = r.query
@@ -253,10 +250,12 @@ func (c *Client) build(ctx context.Context, r request) (*http.Request, error) {
 	if r.method == http.MethodPost {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	for name, values := range r.header {
-		req.Header[name] = values
+	maps.Copy(req.Header, r.header)
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return nil, c.broken(r, err)
 	}
-	return req, nil
+	return resp, nil
 }
 
 // timeLeft returns the timeout for the node. It is a little shorter than the caller's,
@@ -300,8 +299,7 @@ func cause(err error) string {
 	if errors.Is(err, context.Canceled) {
 		return "interrupted"
 	}
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		return u.Err.Error()
 	}
 	return err.Error()
@@ -310,7 +308,7 @@ func cause(err error) string {
 func (c *Client) failed(status int, body []byte) error {
 	e := new(Error)
 	if json.Unmarshal(body, e) != nil || e.Code == "" {
-		return fail(CodeInternal, "is it the API of a logmesh node?", "%s", fmt.Sprintf("%s answered %d %s", c.addr.Name, status, http.StatusText(status)))
+		return fail(CodeInternal, "is it the API of a logmesh node?", "%s answered %d %s", c.addr.Name, status, http.StatusText(status))
 	}
 	return e
 }

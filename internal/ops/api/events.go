@@ -1,10 +1,7 @@
 package api
 
 import (
-	"context"
-	"iter"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -17,12 +14,6 @@ import (
 type Events interface {
 	EventsAfter(id uint64) (events []logmesh.Event, more <-chan struct{})
 	LastEvent() uint64
-}
-
-// Event is an event with its cursor.
-type Event struct {
-	logmesh.Event
-	Cursor string `json:"-"` // continues after this event
 }
 
 // events sends the events from the client's cursor on.
@@ -84,25 +75,4 @@ func (s *Server) cursorOf(r *http.Request) (after uint64, foreign string, err er
 		return 0, text, nil
 	}
 	return n, "", nil
-}
-
-// Events yields the events after the one with that cursor. "0" means all stored events,
-// and "" only new ones. An event of type gap stands for missing events. The sequence
-// ends with an error, like Live.
-func (c *Client) Events(ctx context.Context, after string) iter.Seq2[Event, error] {
-	return func(yield func(Event, error) bool) {
-		r := request{path: "/v1/events"}
-		if after != "" {
-			r.query = url.Values{"after": {after}}
-		}
-		for sent, err := range c.stream(ctx, r) {
-			e := Event{Cursor: sent.ID}
-			if err == nil {
-				err = c.parse(sent.Data, &e.Event)
-			}
-			if !yield(e, err) || err != nil {
-				return
-			}
-		}
-	}
 }

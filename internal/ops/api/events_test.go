@@ -1,14 +1,16 @@
 package api
 
 import (
-	"context"
+	"encoding/json"
 	"fmt"
+	"net/url"
 	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
 	"github.com/logmesh/logmesh/status"
 )
 
@@ -52,17 +54,24 @@ func (j *journal) LastEvent() uint64 {
 	return uint64(len(j.events))
 }
 
+// sentEvent is an event with the id that the stream gives it.
+type sentEvent struct {
+	logmesh.Event
+	Cursor string
+}
+
 // read returns n events after a cursor.
-func read(t *testing.T, c *Client, after string, n int) (out []Event) {
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	for e, err := range c.Events(ctx, after) {
+func read(t *testing.T, c *Client, after string, n int) []sentEvent {
+	in, err := c.open(t.Context(), request{path: "/v1/events", query: url.Values{"after": {after}}}, "text/event-stream")
+	require.NoError(t, err)
+	defer in.Close()
+	events, out := transport.NewEventReader(in, ""), make([]sentEvent, n)
+	for i := range out {
+		e, err := events.Next()
 		require.NoError(t, err)
-		if out = append(out, e); len(out) == n {
-			break
-		}
+		require.NoError(t, json.Unmarshal(e.Data, &out[i].Event))
+		out[i].Cursor = e.ID
 	}
-	require.Len(t, out, n)
 	return out
 }
 
@@ -117,8 +126,7 @@ func TestEventsFromNowOn(t *testing.T) {
 func TestBadCursor(t *testing.T) {
 	w := newWatched(t, func(s *Server) { s.node.Events = &journal{} })
 	for _, bad := range []string{"x", "b00t-", "b00t-x", "b00t--1", "1e3"} {
-		for _, err := range w.client.Events(t.Context(), bad) {
-			require.ErrorIs(t, err, &Error{Code: CodeBadRequest}, bad)
-		}
+		_, err := w.client.open(t.Context(), request{path: "/v1/events", query: url.Values{"after": {bad}}}, "text/event-stream")
+		require.ErrorIs(t, err, &Error{Code: CodeBadRequest}, bad)
 	}
 }

@@ -51,7 +51,7 @@ func TestAnotherProcessHasThePort(t *testing.T) {
 		_, err = c.Put(t.Context(), "k", []byte("v"))
 		require.ErrorIs(t, err, &api.Error{Code: api.CodeUnreachable}, name)
 		require.ErrorContains(t, err, "another process answers", name)
-		for _, err := range c.Events(t.Context(), "") {
+		for _, err := range c.MeshTail(t.Context(), "news", false) {
 			require.ErrorIs(t, err, &api.Error{Code: api.CodeUnreachable}, name)
 		}
 		mu.Lock()

@@ -213,6 +213,6 @@ func (c *Client) Support(ctx context.Context) (Support, error) {
 
 // Text returns an answer that is not JSON, for example /metrics.
 func (c *Client) Text(ctx context.Context, path string) ([]byte, error) {
-	a, err := c.do(ctx, request{path: path}, nil)
+	a, err := c.do(ctx, request{path: path})
 	return a.body, err
 }

@@ -212,13 +212,26 @@ func (c *Client) Live(ctx context.Context, cells int, every time.Duration) iter.
 	return decodeEvents[Picture](ctx, c, request{path: "/v1/live", query: url.Values{"cells": {strconv.Itoa(cells)}, "every": {every.String()}}})
 }
 
-// decodeEvents yields the content of the events of a stream. The events "end" and "error" end it.
+// decodeEvents yields the content of the events of a stream, and finally the reason for its end. The events "end" and
+// "error" end it.
 func decodeEvents[T any](ctx context.Context, c *Client, r request) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
-		for sent, err := range c.stream(ctx, r) {
+		in, err := c.open(ctx, r, "text/event-stream")
+		if err != nil {
+			yield(*new(T), err)
+			return
+		}
+		defer in.Close() //nolint:errcheck // it is only read
+		for events := transport.NewEventReader(in, ""); ; {
 			var content T
+			sent, err := events.Next()
 			switch {
+			case err != nil && ctx.Err() != nil:
+				err = ctx.Err()
+			case errors.Is(err, io.EOF):
+				err = fail(CodeUnreachable, "ask again", "the node at %s ended the stream", c.addr.Name)
 			case err != nil:
+				err = c.broken(r, err)
 			case sent.Name == "end":
 				return
 			case sent.Name == "error":
@@ -236,43 +249,12 @@ func decodeEvents[T any](ctx context.Context, c *Client, r request) iter.Seq2[T,
 	}
 }
 
-// stream yields the events of a stream, and finally the reason for its end.
-func (c *Client) stream(ctx context.Context, r request) iter.Seq2[transport.Event, error] {
-	return func(yield func(transport.Event, error) bool) {
-		in, err := c.open(ctx, r, "text/event-stream")
-		if err != nil {
-			yield(transport.Event{}, err)
-			return
-		}
-		defer in.Close() //nolint:errcheck // it is only read
-		for events := transport.NewEventReader(in, ""); ; {
-			e, err := events.Next()
-			switch {
-			case err == nil:
-			case ctx.Err() != nil:
-				err = ctx.Err()
-			case errors.Is(err, io.EOF):
-				err = fail(CodeUnreachable, "ask again", "the node at %s ended the stream", c.addr.Name)
-			default:
-				err = c.broken(r, err)
-			}
-			if !yield(e, err) || err != nil {
-				return
-			}
-		}
-	}
-}
-
 // open returns the body of an answer that may last long.
 func (c *Client) open(ctx context.Context, r request, kind string) (io.ReadCloser, error) {
-	req, err := c.build(ctx, r)
+	r.header = http.Header{"Accept": {kind}}
+	resp, err := c.send(ctx, r)
 	if err != nil {
 		return nil, err
-	}
-	req.Header.Set("Accept", kind)
-	resp, err := c.http.Do(req)
-	if err != nil {
-		return nil, c.broken(r, err)
 	}
 	if resp.StatusCode == http.StatusOK {
 		return resp.Body, nil
