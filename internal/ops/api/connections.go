@@ -279,12 +279,11 @@ func (s *Server) readBody(w *answerWriter, r *http.Request) ([]byte, error) {
 		client.waits(false)
 		_ = control.SetReadDeadline(time.Now().Add(chunkTime)) // a test's connection may have none
 		_, err := io.CopyN(body, from, chunkBytes)
-		var large *http.MaxBytesError
 		switch {
 		case errors.Is(err, io.EOF):
 			_ = control.SetReadDeadline(time.Time{}) // otherwise it would end the request while it is handled
 			return body.Bytes(), nil
-		case errors.As(err, &large):
+		case errors.As(err, new(*http.MaxBytesError)):
 			return nil, fail(CodeTooLarge, "split it, or keep it elsewhere and its address here", "the %s has more than %d bytes", what, most)
 		case err != nil:
 			return nil, fail(CodeBadRequest, "", "the %s did not arrive whole: %v", what, err)

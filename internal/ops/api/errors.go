@@ -73,27 +73,22 @@ func fail(code Code, hint, format string, args ...any) *Error {
 func asError(err error) *Error {
 	text := strings.TrimSuffix(err.Error(), ": "+context.DeadlineExceeded.Error()) // the cause precedes it
 	var coded *Error
-	var unknown *logmesh.UnknownOutcomeError
-	var rejected *machine.RejectedError
-	var refused *logmesh.RefusedError
-	var lacking *logmesh.NoQuorumError
-	var full *logmesh.DiskFullError
 	switch {
 	case errors.As(err, &coded):
 		return coded
-	case errors.As(err, &unknown):
+	case errors.As(err, new(*logmesh.UnknownOutcomeError)):
 		return fail(CodeUnknown, "read the key before writing again: the write may have happened, or may yet", "%s", text)
-	case errors.As(err, &rejected):
+	case errors.As(err, new(*machine.RejectedError)):
 		return fail(CodeRejected, "", "%s", text)
 	case errors.As(err, new(*logmesh.DeniedError)):
 		return fail(CodeDenied, "nothing was changed", "%s", text)
 	case errors.As(err, new(*logmesh.UnknownMemberError)):
 		return fail(CodeNotFound, "`logmesh members` shows who is there", "%s", text)
-	case errors.As(err, &refused):
+	case errors.As(err, new(*logmesh.RefusedError)):
 		return fail(CodeRefused, "", "%s", text)
-	case errors.As(err, &full):
+	case errors.As(err, new(*logmesh.DiskFullError)):
 		return fail(CodeDiskFull, "nothing was changed; free disk space on these nodes, and writes go on by themselves", "%s", text)
-	case errors.As(err, &lacking):
+	case errors.As(err, new(*logmesh.NoQuorumError)):
 		return fail(CodeNoLeader, "nothing was changed; start the missing voters, and it goes on; if a majority is lost for good, see docs/recovery.md and `logmesh recover --help`", "%s", text)
 	case errors.Is(err, logmesh.ErrNoLeader):
 		return fail(CodeNoLeader, "nothing was changed; see who is missing in `logmesh status`, or try again in a few seconds", "%s", text)

@@ -62,9 +62,6 @@ func (all *feeds) join(node *Node, c collection, log string) (f *feed, leave fun
 	if f == nil {
 		ctx, stop := context.WithCancel(context.Background())
 		f = &feed{stop: stop, log: log, begun: make(chan struct{}), done: make(chan struct{}), next: make(chan struct{})}
-		if all.all == nil {
-			all.all = map[collection]*feed{}
-		}
 		all.all[c] = f
 		go all.run(ctx, node, c, f)
 	}
@@ -104,10 +101,7 @@ func (all *feeds) run(ctx context.Context, node *Node, c collection, f *feed) {
 
 // read adds the changes since the last call.
 func (f *feed) read(v machine.View, c collection) error {
-	index, after := v.Index(), f.at
-	if after == 0 {
-		after = index
-	}
+	index := v.Index()
 	found, err := tables.Open(v, c.table, c.of)
 	if err != nil {
 		return err
@@ -116,7 +110,7 @@ func (f *feed) read(v machine.View, c collection) error {
 	known := true
 	if found != nil {
 		var keys []string
-		if keys, known, err = found.Changes(v, c.rows, after, ""); err != nil {
+		if keys, known, err = found.Changes(v, c.rows, cmp.Or(f.at, index), ""); err != nil {
 			return err
 		}
 		if known = known && len(keys) < tables.MaxChanges; known {

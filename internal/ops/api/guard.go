@@ -2,6 +2,7 @@ package api
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/rand"
@@ -189,12 +190,9 @@ func (s *Server) withoutPrefix(r *http.Request) *http.Request {
 	if prefix == "" || !ok || rest != "" && rest[0] != '/' {
 		return r
 	}
-	if rest == "" {
-		rest = "/"
-	}
 	u := *r.URL
-	u.RawPath = rest
-	u.Path, _ = url.PathUnescape(rest) // it was decoded before
+	u.RawPath = cmp.Or(rest, "/")
+	u.Path, _ = url.PathUnescape(u.RawPath) // it was decoded before
 	out := *r
 	out.URL = &u
 	return &out
@@ -231,10 +229,13 @@ const (
 // NewInstance returns a random secret for one run of a node.
 func NewInstance() string { return rand.Text() }
 
-// proofOf returns the HMAC-SHA-256 of a challenge in hexadecimal.
-func proofOf(instance, challenge string) string {
-	mac := hmac.New(sha256.New, []byte(instance))
-	_, _ = io.WriteString(mac, "logmesh api\n"+challenge) // a hash never fails
+// proofOf returns the answer to a challenge.
+func proofOf(instance, challenge string) string { return hexMAC(instance, "logmesh api\n"+challenge) }
+
+// hexMAC returns the HMAC-SHA-256 of a message in hexadecimal.
+func hexMAC(key, message string) string {
+	mac := hmac.New(sha256.New, []byte(key))
+	_, _ = io.WriteString(mac, message) // a hash never fails
 	return hex.EncodeToString(mac.Sum(nil))
 }
 

@@ -93,16 +93,13 @@ type Server struct {
 // NewServer returns the API server of node. bound is its address (host:port, host or
 // unix:PATH), on which the accepted Host headers depend.
 func NewServer(node Node, bound string) *Server {
-	if node.Logger == nil {
-		node.Logger = slog.New(slog.DiscardHandler)
-	}
-	node.Logger = node.Logger.With("subsystem", "api")
+	node.Logger = cmp.Or(node.Logger, slog.New(slog.DiscardHandler)).With("subsystem", "api")
 	most := openfiles.Mine().API
 	most = max(memory.Fit(most), min(most, smallServer))
 	s := &Server{
 		node: node, guard: newGuard(node, bound),
 		most: most, slots: newSlots(most), watchers: make(chan struct{}, min(maxWatchers, most/8)), readers: make(chan struct{}, most*3/4),
-		takeTime: takeTime,
+		feeds: feeds{all: map[collection]*feed{}}, tickets: tickets{all: map[string]ticket{}}, takeTime: takeTime,
 	}
 	s.ending, s.end = context.WithCancel(context.Background())
 	s.http = &http.Server{
@@ -156,7 +153,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			writeErrorPage(held, e)
 			return
 		}
-		writeError(held, e)
+		_ = writeJSON(held, httpStatus(e), e) // three strings can always be encoded
 	}
 }
 
@@ -268,10 +265,6 @@ func writeJSON(w http.ResponseWriter, status int, v any) error {
 	w.WriteHeader(status)
 	_, _ = w.Write(append(body, '\n')) // on an error the client has disconnected
 	return nil
-}
-
-func writeError(w http.ResponseWriter, e *Error) {
-	_ = writeJSON(w, httpStatus(e), e) // three strings can always be encoded
 }
 
 // errorPage shows an error to a person who opens the page.

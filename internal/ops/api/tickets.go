@@ -33,9 +33,6 @@ func (t *tickets) add(authorization string, now time.Time) (text string, ok bool
 	if len(t.all) >= maxTickets {
 		return "", false
 	}
-	if t.all == nil {
-		t.all = map[string]ticket{}
-	}
 	text = rand.Text()
 	t.all[text] = ticket{authorization, now.Add(ticketTime)}
 	return text, true

@@ -1,12 +1,9 @@
 package api
 
 import (
-	"crypto/hmac"
 	"crypto/sha256"
 	"crypto/subtle"
-	"encoding/hex"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"time"
@@ -51,8 +48,7 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request) (*http.Reques
 		r = r.Clone(r.Context())
 		r.Header.Set("Authorization", authorization)
 	}
-	scheme, given, ok := strings.Cut(r.Header.Get("Authorization"), " ")
-	ok, given = ok && strings.EqualFold(scheme, "Bearer"), strings.TrimLeft(given, " ")                     // RFC 9110, section 11.1
+	given, ok := bearerToken(r)
 	if ok && strings.HasPrefix(strings.TrimLeft(given, `"'`), access.TokenPrefix) && s.node.Access != nil { // with quotes it is refused, not ignored
 		name, right, valid := s.node.Access.TokenRight(given)
 		if !valid {
@@ -75,6 +71,12 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request) (*http.Reques
 	return r, fail(CodeUnauthorized, "it is the one in the file that the node's --http-token-file names, or one of `logmesh token new`", "the token is wrong")
 }
 
+// bearerToken returns the token of a request, and whether it has one (RFC 9110, section 11.1).
+func bearerToken(r *http.Request) (token string, ok bool) {
+	scheme, token, ok := strings.Cut(r.Header.Get("Authorization"), " ")
+	return strings.TrimLeft(token, " "), ok && strings.EqualFold(scheme, "Bearer")
+}
+
 // challenge writes the header that asks for a token (RFC 6750, section 3). In a restricted group, it names the right that
 // the request needs: the web page then says that tokens of the group open it, too.
 func (s *Server) challenge(w http.ResponseWriter, r *http.Request, failure string) {
@@ -90,8 +92,8 @@ func (s *Server) revoked(r *http.Request) bool {
 	if access.TokenOf(r.Context()) == "" {
 		return false
 	}
-	_, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	_, _, valid := s.node.Access.TokenRight(strings.TrimLeft(given, " "))
+	given, _ := bearerToken(r)
+	_, _, valid := s.node.Access.TokenRight(given)
 	return !valid
 }
 
@@ -121,8 +123,4 @@ func needs(r *http.Request) logmesh.Right {
 // directoryToken returns the token of clients that can read the instance in the directory of a node. So the operator of a
 // node's machine is never locked out. The instance is the message here and the key in proofOf, because anybody gets that for
 // any challenge.
-func directoryToken(instance string) string {
-	mac := hmac.New(sha256.New, []byte("logmesh directory"))
-	_, _ = io.WriteString(mac, instance) // a hash never fails
-	return hex.EncodeToString(mac.Sum(nil))
-}
+func directoryToken(instance string) string { return hexMAC("logmesh directory", instance) }
