@@ -142,7 +142,7 @@ func (s *Server) changeAccess(r *http.Request, body []byte) (any, error) {
 		}
 	}
 	if err != nil {
-		err := ofMembership(err)
+		err := membershipError(err)
 		if err.Code == CodeRefused && q.RemoveNodes {
 			err.Hint = "nodes that were removed before stay out; `logmesh access` shows the others"
 		}

@@ -18,7 +18,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request, _ []byte) error 
 	if r.Method == http.MethodHead {
 		return nil // without the work for a body that is not sent
 	}
-	out := &patientWriter{ResponseWriter: w, rc: http.NewResponseController(w), revoked: func() bool { return s.revoked(r) }}
+	out := &backupWriter{ResponseWriter: w, rc: http.NewResponseController(w), revoked: func() bool { return s.revoked(r) }}
 	_, err := s.node.Backup(r.Context(), out)
 	if err != nil && out.begun {
 		s.node.Logger.Warn("a backup was not sent", "err", err)
@@ -27,15 +27,15 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request, _ []byte) error 
 	return err
 }
 
-// patientWriter waits for the client at each write, but not for longer than bodyTimeout.
-type patientWriter struct {
+// backupWriter waits for the client at each write, but not for longer than bodyTimeout.
+type backupWriter struct {
 	http.ResponseWriter
 	rc      *http.ResponseController
 	revoked func() bool // the client's token has ended
 	begun   bool
 }
 
-func (w *patientWriter) Write(p []byte) (int, error) {
+func (w *backupWriter) Write(p []byte) (int, error) {
 	if w.revoked() {
 		return 0, errRevoked
 	}

@@ -220,13 +220,13 @@ func (c *Client) do(ctx context.Context, r request) (answer, error) {
 	index, _ := strconv.ParseUint(resp.Header.Get(transport.IndexHeader), 10, 64)
 	a := answer{index: codec.Index(index)}
 	if a.body, err = io.ReadAll(io.LimitReader(resp.Body, transport.MaxAnswer+1)); err != nil {
-		return a, c.broken(r, err)
+		return a, c.transportError(r, err)
 	}
 	if len(a.body) > transport.MaxAnswer {
 		return a, fail(CodeTooLarge, "ask for fewer at once", "the answer has more than %d bytes", transport.MaxAnswer)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return a, c.failed(resp.StatusCode, a.body)
+		return a, c.statusError(resp.StatusCode, a.body)
 	}
 	return a, nil
 }
@@ -253,7 +253,7 @@ func (c *Client) send(ctx context.Context, r request) (*http.Response, error) {
 	maps.Copy(req.Header, r.header)
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, c.broken(r, err)
+		return nil, c.transportError(r, err)
 	}
 	return resp, nil
 }
@@ -270,8 +270,8 @@ func timeLeft(ctx context.Context) (time.Duration, bool) {
 	return min(max(left, time.Millisecond), maxTimeout), true
 }
 
-// broken returns the error for a request without an answer.
-func (c *Client) broken(r request, err error) error {
+// transportError returns the error for a request without an answer.
+func (c *Client) transportError(r request, err error) error {
 	var op *net.OpError
 	var coded *Error // from dial
 	switch {
@@ -305,7 +305,8 @@ func cause(err error) string {
 	return err.Error()
 }
 
-func (c *Client) failed(status int, body []byte) error {
+// statusError returns the error of an answer whose status is not 200.
+func (c *Client) statusError(status int, body []byte) error {
 	e := new(Error)
 	if json.Unmarshal(body, e) != nil || e.Code == "" {
 		return fail(CodeInternal, "is it the API of a logmesh node?", "%s answered %d %s", c.addr.Name, status, http.StatusText(status))

@@ -204,8 +204,8 @@ func (c *clientConn) Close() error {
 	return c.Conn.Close()
 }
 
-// follow handles the state changes that the HTTP server reports for a connection.
-func follow(conn net.Conn, state http.ConnState) {
+// trackState handles the state changes that the HTTP server reports for a connection.
+func trackState(conn net.Conn, state http.ConnState) {
 	c := conn.(*clientConn)
 	switch state {
 	case http.StateActive:
@@ -242,18 +242,18 @@ const (
 
 // slots limits the number of requests and the memory that they use.
 type slots struct {
-	asked  chan struct{} // has a token for each request that is handled or waits for that
-	active chan struct{} // has a token for each request that is handled, and may read values
-	large  chan struct{} // has a token for each body above chunkBytes
+	requests chan struct{} // has a token for each request that is handled or waits for that
+	active   chan struct{} // has a token for each request that is handled, and may read values
+	large    chan struct{} // has a token for each body above chunkBytes
 }
 
 // newSlots reserves an eighth of the connections for watchers, and another eighth for
 // requests that need no work, like /livez.
 func newSlots(connections int) slots {
 	return slots{
-		asked:  make(chan struct{}, connections*3/4),
-		active: make(chan struct{}, min(maxActive, connections/4)),
-		large:  make(chan struct{}, maxActive),
+		requests: make(chan struct{}, connections*3/4),
+		active:   make(chan struct{}, min(maxActive, connections/4)),
+		large:    make(chan struct{}, maxActive),
 	}
 }
 
@@ -332,11 +332,11 @@ func (s *Server) limited(w *answerWriter, r *http.Request, do func(*http.Request
 	defer cancel()
 	// Connections in tests may have no deadline.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout + bodyTimeout))
-	if len(s.slots.asked) == cap(s.slots.asked) {
+	if len(s.slots.requests) == cap(s.slots.requests) {
 		w.Header().Set("Retry-After", "1")
-		return fail(CodeBusy, "try again later", "%d requests are at work or wait already", cap(s.slots.asked))
+		return fail(CodeBusy, "try again later", "%d requests are at work or wait already", cap(s.slots.requests))
 	}
-	err = w.take(ctx, s.slots.asked)
+	err = w.take(ctx, s.slots.requests)
 	// A plain PUT reads no value, and its own is in memory already. Many of them share one sync.
 	if plain := r.Method == http.MethodPut && r.Header["If-Match"] == nil && r.Header["If-None-Match"] == nil; err == nil && !plain {
 		err = w.take(ctx, s.slots.active)

@@ -120,7 +120,7 @@ func TestBusyServer(t *testing.T) {
 	for range most {
 		go func() { done <- w.put(t, 1) }()
 	}
-	require.Eventually(t, func() bool { return len(w.server.slots.asked) == most }, longtest.Patience, time.Millisecond)
+	require.Eventually(t, func() bool { return len(w.server.slots.requests) == most }, longtest.Patience, time.Millisecond)
 	require.ErrorIs(t, w.put(t, 1), &Error{Code: CodeBusy})
 	for range 20 {
 		conn, err := net.Dial("tcp", w.addr)
@@ -183,7 +183,7 @@ func TestSteadyReader(t *testing.T) {
 		clients <- server
 		conn, err := l.Accept()
 		require.NoError(t, err)
-		follow(conn, http.StateActive)
+		trackState(conn, http.StateActive)
 		clients <- nil
 		var others sync.WaitGroup
 		others.Go(func() { _, _ = l.Accept() })
@@ -197,7 +197,7 @@ func TestSteadyReader(t *testing.T) {
 		n, err := conn.Write(make([]byte, MaxValue))
 		require.NoError(t, err)
 		require.Equal(t, MaxValue, n)
-		follow(conn, http.StateIdle)
+		trackState(conn, http.StateIdle)
 		require.NoError(t, client.Close())
 		others.Wait()
 	})

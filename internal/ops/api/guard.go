@@ -75,12 +75,12 @@ func (g guard) check(r *http.Request) *Error {
 // sameOrigin reports whether a page of that origin was loaded from host. The scheme
 // is http, or https where a proxy may stand in front.
 func (g guard) sameOrigin(origin, host string) bool {
-	proxied := g.anyHost || g.named(hostOnly(host))
+	proxied := g.anyHost || g.isProxy(hostOnly(host))
 	return strings.EqualFold(origin, "http://"+host) || proxied && strings.EqualFold(origin, "https://"+host)
 }
 
-// named reports whether host is in the settings.
-func (g guard) named(host string) bool {
+// isProxy reports whether host is in the settings.
+func (g guard) isProxy(host string) bool {
 	return slices.ContainsFunc(g.hosts, func(name string) bool { return strings.EqualFold(name, host) })
 }
 
@@ -101,7 +101,7 @@ func (g guard) allowed(host string) bool {
 	if host == "" {
 		return false
 	}
-	if strings.EqualFold(host, "localhost") || strings.EqualFold(host, g.bound) || g.named(host) {
+	if strings.EqualFold(host, "localhost") || strings.EqualFold(host, g.bound) || g.isProxy(host) {
 		return true
 	}
 	ip, err := netip.ParseAddr(host)
@@ -206,8 +206,8 @@ func hostOnly(hostport string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(hostport, "["), "]")
 }
 
-// local reports whether a request came from this machine, or over a Unix socket.
-func local(r *http.Request) bool {
+// isLocal reports whether a request came from this machine, or over a Unix socket.
+func isLocal(r *http.Request) bool {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {
 		return true // a client on a Unix socket has no address

@@ -61,7 +61,7 @@ func (s *Server) change(r *http.Request, body []byte) (any, error) {
 		err = m.SetVoters(r.Context(), c.Voters)
 	}
 	if err != nil {
-		return nil, ofMembership(err)
+		return nil, membershipError(err)
 	}
 	return s.members(r, nil)
 }
@@ -69,13 +69,13 @@ func (s *Server) change(r *http.Request, body []byte) (any, error) {
 // leave removes this node from the group. The group is closed when it answers.
 func (s *Server) leave(r *http.Request, _ []byte) (any, error) {
 	if err := s.node.Members.Leave(r.Context()); err != nil {
-		return nil, ofMembership(err)
+		return nil, membershipError(err)
 	}
 	return struct{}{}, nil
 }
 
-// ofMembership adds the hint for changes of the membership to an error.
-func ofMembership(err error) *Error {
+// membershipError adds the hint for changes of the membership to an error.
+func membershipError(err error) *Error {
 	e := *asError(err)
 	switch e.Code {
 	case CodeRefused:
@@ -118,7 +118,7 @@ func (c *Client) SetVoters(ctx context.Context, voters int) (logmesh.Membership,
 // Leave removes the node that handles the request from the group.
 func (c *Client) Leave(ctx context.Context) error {
 	if _, err := call[struct{}](ctx, c, post("/v1/leave", struct{}{})); err != nil {
-		return ofMembership(err)
+		return membershipError(err)
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (c *Client) Leave(ctx context.Context) error {
 func (c *Client) change(ctx context.Context, what string, change MemberChange) (logmesh.Membership, error) {
 	m, err := call[logmesh.Membership](ctx, c, post("/v1/members"+what, change))
 	if err != nil {
-		err = ofMembership(err)
+		err = membershipError(err)
 	}
 	return m, err
 }

@@ -71,11 +71,11 @@ func (c *collection) read(v machine.View, p tables.Page) (rows []tables.Record, 
 	if err == nil && found != nil {
 		rows, more, err = found.Records(v, c.rows, p)
 	}
-	return rows, more, ofTable(err)
+	return rows, more, tableError(err)
 }
 
-// ofTable returns the error of a request for a table.
-func ofTable(err error) error {
+// tableError returns the error of a request for a table.
+func tableError(err error) error {
 	switch {
 	case err == nil:
 		return nil

@@ -131,14 +131,14 @@ func (s *Server) observe(w *answerWriter, r *http.Request, begun time.Time) {
 
 // metrics and page serve what other packages have.
 func (s *Server) metrics(w http.ResponseWriter, r *http.Request, _ []byte) error {
-	return attached(w, r, s.node.Metrics)
+	return serveOptional(w, r, s.node.Metrics)
 }
 
 func (s *Server) page(w http.ResponseWriter, r *http.Request, _ []byte) error {
-	return attached(w, r, s.node.Web)
+	return serveOptional(w, r, s.node.Web)
 }
 
-func attached(w http.ResponseWriter, r *http.Request, to http.Handler) error {
+func serveOptional(w http.ResponseWriter, r *http.Request, to http.Handler) error {
 	if to == nil {
 		return fail(CodeNotFound, "", "this node does not have %s", r.URL.Path)
 	}
@@ -168,7 +168,7 @@ func (s *Server) profile(w http.ResponseWriter, r *http.Request, _ []byte) error
 	switch {
 	case !s.node.Profiles:
 		return fail(CodeNotFound, "start it with `logmesh run --pprof`", "this node makes no profiles")
-	case s.node.Token == "" && !s.node.AskToken && !local(r):
+	case s.node.Token == "" && !s.node.AskToken && !isLocal(r):
 		return fail(CodeForbidden, "ask from the machine that it runs on, or start it with --http-token-file", "profiles are not for other machines")
 	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(profileTime)) // a test's connection may have none

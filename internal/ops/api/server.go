@@ -109,7 +109,7 @@ func NewServer(node Node, bound string) *Server {
 		IdleTimeout:       transport.IdleTimeout,
 		MaxHeaderBytes:    maxHeader,
 		ConnContext:       withConn,
-		ConnState:         follow,
+		ConnState:         trackState,
 		ErrorLog:          slog.NewLogLogger(node.Logger.Handler(), slog.LevelDebug),
 	}
 	return s

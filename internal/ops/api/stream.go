@@ -74,9 +74,10 @@ func (s *Server) serveStream(w http.ResponseWriter, r *http.Request, tokens chan
 // appendEvent appends an event with one line of data. id may be empty.
 func appendEvent(b []byte, id, name string, data []byte) []byte {
 	if id != "" {
-		b = fmt.Appendf(b, "id: %s\n", id)
+		b = append(b, "id: "+id+"\n"...)
 	}
-	return fmt.Appendf(b, "event: %s\ndata: %s\n\n", name, data)
+	b = append(b, "event: "+name+"\ndata: "...)
+	return append(append(b, data...), "\n\n"...)
 }
 
 // lastEventID returns the id of the event after which a client wants to continue, or "".
@@ -231,7 +232,7 @@ func decodeEvents[T any](ctx context.Context, c *Client, r request) iter.Seq2[T,
 			case errors.Is(err, io.EOF):
 				err = fail(CodeUnreachable, "ask again", "the node at %s ended the stream", c.addr.Name)
 			case err != nil:
-				err = c.broken(r, err)
+				err = c.transportError(r, err)
 			case sent.Name == "end":
 				return
 			case sent.Name == "error":
@@ -261,7 +262,7 @@ func (c *Client) open(ctx context.Context, r request, kind string) (io.ReadClose
 	}
 	defer resp.Body.Close() //nolint:errcheck // it is only read
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, transport.MaxAnswer))
-	return nil, c.failed(resp.StatusCode, body)
+	return nil, c.statusError(resp.StatusCode, body)
 }
 
 func (c *Client) parse(data []byte, out any) error {

@@ -36,7 +36,7 @@ type RowQuery struct {
 
 // tables returns the tables of the group.
 func (s *Server) tables(r *http.Request, _ []byte) (any, error) {
-	read, err := s.readsTables(r)
+	read, err := s.tablesReadOf(r)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func (s *Server) tables(r *http.Request, _ []byte) (any, error) {
 
 // rows returns a page of a table.
 func (s *Server) rows(r *http.Request, _ []byte) (any, error) {
-	read, err := s.readsTables(r)
+	read, err := s.tablesReadOf(r)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func (s *Server) rows(r *http.Request, _ []byte) (any, error) {
 	return page, err
 }
 
-func (s *Server) readsTables(r *http.Request) (Read, error) {
+func (s *Server) tablesReadOf(r *http.Request) (Read, error) {
 	if err := parameters(r, "machine", "table", "key", "after", "limit", "read", "timeout"); err != nil {
 		return "", err
 	}

@@ -36,7 +36,7 @@ func ReadToken(path string) (string, error) {
 // and the proof that a client can read the node's directory, give all that the node may do. The sign of life and the
 // web page, which asks for the token, need none. authorize returns the request with the name of the group's token.
 func (s *Server) authorize(w http.ResponseWriter, r *http.Request) (*http.Request, error) {
-	if open(r.URL.Path) {
+	if isPublic(r.URL.Path) {
 		return r, nil
 	}
 	if r.URL.Path == "/v1/watch" && r.URL.Query().Get("ticket") != "" {
@@ -55,12 +55,12 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request) (*http.Reques
 			s.challenge(w, r, `, error="invalid_token"`)
 			return r, fail(CodeUnauthorized, "an operator can make another one: logmesh token new NAME", "the token is unknown, was revoked or has ended")
 		}
-		if need := needs(r); right < need {
+		if need := requiredRight(r); right < need {
 			return r, fail(CodeDenied, "an operator can make another token: logmesh token new NAME --right "+need.String(), "the token %s may %v, not %v", name, right, need)
 		}
 		return r.WithContext(access.WithToken(r.Context(), name)), nil
 	}
-	if !s.node.AskToken && s.node.Token == "" || ok && (same(given, s.node.Token) || s.node.Instance != "" && same(given, directoryToken(s.node.Instance))) {
+	if !s.node.AskToken && s.node.Token == "" || ok && (equalTokens(given, s.node.Token) || s.node.Instance != "" && equalTokens(given, directoryToken(s.node.Instance))) {
 		return r, nil
 	}
 	if !ok {
@@ -82,7 +82,7 @@ func bearerToken(r *http.Request) (token string, ok bool) {
 func (s *Server) challenge(w http.ResponseWriter, r *http.Request, failure string) {
 	scope := ""
 	if s.node.Status().Restricted {
-		scope = fmt.Sprintf(`, scope="%v"`, needs(r))
+		scope = fmt.Sprintf(`, scope="%v"`, requiredRight(r))
 	}
 	w.Header().Set("WWW-Authenticate", `Bearer realm="logmesh"`+scope+failure)
 }
@@ -97,18 +97,19 @@ func (s *Server) revoked(r *http.Request) bool {
 	return !valid
 }
 
-// same compares two tokens in constant time. An empty one equals none.
-func same(given, want string) bool {
+// equalTokens compares two tokens in constant time. An empty one equals none.
+func equalTokens(given, want string) bool {
 	a, b := sha256.Sum256([]byte(given)), sha256.Sum256([]byte(want))
 	return want != "" && subtle.ConstantTimeCompare(a[:], b[:]) == 1
 }
 
-func open(path string) bool {
+// isPublic reports whether a path needs no token.
+func isPublic(path string) bool {
 	return path == "/livez" || path == "/" || strings.HasPrefix(path, "/assets/")
 }
 
-// needs returns the right that a token needs for a request.
-func needs(r *http.Request) logmesh.Right {
+// requiredRight returns the right that a token needs for a request.
+func requiredRight(r *http.Request) logmesh.Right {
 	switch route := routeOf(r); {
 	case route == "/v1/support" || route == "/debug/pprof/{profile}": // they can have secrets
 		return logmesh.RightOperate

@@ -44,7 +44,7 @@ func TestTokenOfTheGroup(t *testing.T) {
 		require.NoError(t, err)
 		r, err := http.NewRequest(method, path, http.NoBody)
 		require.NoError(t, err)
-		require.Equal(t, right, needs(r).String(), request)
+		require.Equal(t, right, requiredRight(r).String(), request)
 	}
 }
 

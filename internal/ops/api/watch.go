@@ -68,7 +68,7 @@ func (s *Server) watchTable(w http.ResponseWriter, r *http.Request, _ []byte) er
 	}
 	id := s.node.Status().Log
 	log := hex.EncodeToString(id[:4])
-	at, err := watchedUntil(r, log)
+	at, err := resumeIndex(r, log)
 	if err != nil {
 		return err
 	}
@@ -94,8 +94,8 @@ func (s *Server) watchTable(w http.ResponseWriter, r *http.Request, _ []byte) er
 	})
 }
 
-// watchedUntil returns the index in the id of the client's last event, or 0 if there is none from this log.
-func watchedUntil(r *http.Request, log string) (codec.Index, error) {
+// resumeIndex returns the index in the id of the client's last event, or 0 if there is none from this log.
+func resumeIndex(r *http.Request, log string) (codec.Index, error) {
 	text := lastEventID(r)
 	if text == "" {
 		return 0, nil
