@@ -37,9 +37,6 @@ type Setting struct {
 	For   Span   `json:"for,omitempty"` // how long the value lasts; 0: until it is replaced
 }
 
-// keyValue is the table of package kv.
-var keyValue = tables.Table{Machine: kv.Machine.Name(), Name: "kv"}
-
 func (c *Condition) check() error {
 	fields := 0
 	for _, given := range []bool{c.Exists != nil, c.Value != nil, c.ETag != "", c.UnchangedSince != 0} {
@@ -57,7 +54,7 @@ func (c *Condition) holds(v machine.View) bool {
 	data, ok := kv.Get(v, c.Key)
 	switch {
 	case c.UnchangedSince != 0:
-		rows, err := tables.Open(v, keyValue, "")
+		rows, err := tables.Open(v, tables.KeyValue, "")
 		if err != nil || c.UnchangedSince > v.Index() { // such an index is of another log
 			return false
 		}

@@ -50,7 +50,7 @@ func Open(v machine.View, t Table, of string) (*Collection, error) {
 			return nil, fmt.Errorf("of is no JSON array with the collection's own keys: %w", err)
 		}
 	}
-	if t == keyValue && len(own) == 0 {
+	if t == KeyValue && len(own) == 0 {
 		return open(t, 0, 0, keyValueTypes, nil)
 	}
 	tx := machine.StateTx(v)
@@ -75,11 +75,11 @@ func Open(v machine.View, t Table, of string) (*Collection, error) {
 	return nil, nil //nolint:nilnil // the documentation says it
 }
 
-// keyValue is the table of package kv, which earlier versions did not describe.
-var (
-	keyValue      = Table{"logmesh", "kv"}
-	keyValueTypes = string(value.Describe([]reflect.Type{reflect.TypeFor[string]()}, reflect.TypeFor[[]byte]()).Encode())
-)
+// KeyValue is the table of package kv.
+var KeyValue = Table{"logmesh", "kv"}
+
+// keyValueTypes describes KeyValue, which earlier versions did not do.
+var keyValueTypes = string(value.Describe([]reflect.Type{reflect.TypeFor[string]()}, reflect.TypeFor[[]byte]()).Encode())
 
 func open(t Table, part byte, own int, text string, of []json.RawMessage) (*Collection, error) {
 	d, err := parseDescription(text)
@@ -124,7 +124,7 @@ func (c *Collection) key(text string) (string, error) {
 }
 
 func (c *Collection) prefix() string {
-	return state.Prefix(c.table.Machine, c.table.Name) + string([]byte{c.part, byte(c.own)}) + c.of
+	return c.table.prefix() + string([]byte{c.part, byte(c.own)}) + c.of
 }
 
 // Selection selects rows of a collection. Keys are in JSON, but texts and times are without quotes. An empty text is no limit.
@@ -173,7 +173,7 @@ func (c *Collection) bounds(s Selection) (from, to string, err error) {
 // indexed returns the range of the rows of an index that have a value. The key of each ends with the key of a row in the
 // collection.
 func (c *Collection) indexed(v machine.View, s Selection) (from, to string) {
-	prefix := state.Prefix(c.table.Machine, c.table.Name) + string([]byte{indexPart, byte(c.own)}) + c.of
+	prefix := c.table.prefix() + string([]byte{indexPart, byte(c.own)}) + c.of
 	prefix += string(state.AppendKey(nil, reflect.ValueOf(s.Index)))
 	for _, by := range append(guess(s.By), guessStruct(s.By)...) {
 		from, to = prefix+by, state.End(prefix+by)
@@ -220,7 +220,7 @@ func (c *Collection) form(v machine.View, data []byte) *value.Form {
 	const jobHead = "\xa3\x62At" // of three fields, and the name of the first
 	form := c.value
 	if c.part == 0 && bytes.HasPrefix(data, []byte(jobHead)) {
-		order := state.Prefix(c.table.Machine, c.table.Name) + "\x01"
+		order := c.table.prefix() + "\x01"
 		machine.StateTx(v).Scan(order, state.End(order), false, func(string, []byte) bool {
 			form = value.Object(map[string]*value.Form{"At": value.FormOf(reflect.TypeFor[time.Time]()), "Value": c.value})
 			return false
@@ -239,7 +239,7 @@ type Record struct {
 
 // record returns a row in JSON.
 func (c *Collection) record(v machine.View, key string, data []byte) Record {
-	id := key[len(state.Prefix(c.table.Machine, c.table.Name)):]
+	id := key[len(c.table.prefix()):]
 	r := Record{ID: base64.RawURLEncoding.EncodeToString([]byte(id)), Value: c.form(v, data).AppendJSON(nil, data)}
 	rest := id[2:]
 	for i, k := range c.keys {
@@ -284,7 +284,7 @@ func (c *Collection) Records(v machine.View, s Selection, p Page) (rows []Record
 	if err != nil {
 		return nil, false, fmt.Errorf("after is not the id of a row: %w", err)
 	}
-	if after := state.Prefix(c.table.Machine, c.table.Name) + string(place); strings.HasPrefix(after, prefix) {
+	if after := c.table.prefix() + string(place); strings.HasPrefix(after, prefix) {
 		from = max(from, begin+after[len(prefix):]+"\x00")
 	}
 	size, tx := 0, machine.StateTx(v)

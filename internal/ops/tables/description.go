@@ -2,7 +2,8 @@ package tables
 
 import (
 	"reflect"
-	"sync"
+
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/logmesh/logmesh/internal/engine/value"
 )
@@ -23,15 +24,10 @@ type keyKind struct {
 const maxDescriptions = 1000
 
 // descriptions remembers descriptions by their texts, because each request needs one.
-var descriptions struct {
-	sync.Mutex
-	all map[string]*description
-}
+var descriptions, _ = lru.New[string, *description](maxDescriptions) // it fails only for a size below 1
 
 func parseDescription(text string) (*description, error) {
-	descriptions.Lock()
-	defer descriptions.Unlock()
-	if d := descriptions.all[text]; d != nil {
+	if d, ok := descriptions.Get(text); ok {
 		return d, nil
 	}
 	schema, err := value.ParseSchema([]byte(text))
@@ -46,9 +42,6 @@ func parseDescription(text string) (*description, error) {
 		}
 		d.keys = append(d.keys, keyKind{t, value.FormOf(t)})
 	}
-	if len(descriptions.all) >= maxDescriptions || descriptions.all == nil {
-		descriptions.all = map[string]*description{}
-	}
-	descriptions.all[text] = d
+	descriptions.Add(text, d)
 	return d, nil
 }

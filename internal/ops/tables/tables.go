@@ -26,6 +26,9 @@ type Table struct {
 // String returns machine.name, as errors have it.
 func (t Table) String() string { return t.Machine + "." + t.Name }
 
+// prefix returns the beginning of the stored keys of all its rows.
+func (t Table) prefix() string { return state.Prefix(t.Machine, t.Name) }
+
 // List returns all tables that have rows, in order, but not those of the group itself. It reads one row of each.
 func List(v machine.View) (all []Table) {
 	from, to := state.AllRows()
@@ -64,7 +67,7 @@ type Query struct {
 
 // Rows returns rows in the order of their keys, and whether there are more.
 func Rows(v machine.View, q Query) (rows []Row, more bool) {
-	prefix := state.Prefix(q.Table.Machine, q.Table.Name)
+	prefix := q.Table.prefix()
 	from, size := prefix, 0
 	if len(q.After) > 0 {
 		from += string(q.After) + "\x00"
@@ -82,7 +85,7 @@ func Rows(v machine.View, q Query) (rows []Row, more bool) {
 
 // Get returns the row of a Map, a Set or a Cell whose key has this text.
 func Get(v machine.View, t Table, key string) (Row, bool) {
-	prefix := state.Prefix(t.Machine, t.Name)
+	prefix := t.prefix()
 	for _, k := range guess(key) {
 		id := "\x00\x00" + k
 		if data, ok := machine.StateTx(v).Get(prefix + id); ok {
@@ -151,6 +154,7 @@ func first(key string) (text, rest string) {
 	var (
 		at time.Time
 		n  int64
+		u  uint64
 		x  float64
 		b  bool
 	)
@@ -164,9 +168,7 @@ func first(key string) (text, rest string) {
 		return strconv.FormatBool(b), rest
 	case len(key) >= 12 && value(&at) && at.Year() >= 1990 && at.Year() < 2200:
 		return at.Format(time.RFC3339Nano), rest
-	case len(key) >= 8 && key[0] == 0 && value(new(uint64)):
-		var u uint64
-		value(&u)
+	case len(key) >= 8 && key[0] == 0 && value(&u):
 		return strconv.FormatUint(u, 10), rest
 	case len(key) >= 8 && value(&n) && n > -1<<53 && n < 1<<53:
 		return strconv.FormatInt(n, 10), rest
