@@ -23,9 +23,9 @@ type problem struct {
 type key struct{ id, about string }
 
 // Seen has the problems at one moment, and since when each lasts. It is immutable.
-type Seen map[key]lasting
+type Seen map[key]problemState
 
-type lasting struct {
+type problemState struct {
 	since time.Time
 	due   bool // it is an alert
 	text  string
@@ -34,7 +34,7 @@ type lasting struct {
 // Look returns the problems of now, and the alerts among them, the most important first.
 // A problem that is in before lasts since then.
 func Look(before Seen, s *status.Status, syncs []status.SyncStatus, refusals []p2p.Refusal, now time.Time) (Seen, []status.Alert) {
-	return before.next(now, slices.Concat(ownProblems(s, now), memberProblems(s, refusals, now), stateProblems(s.Compared), syncProblems(cmp.Or(s.Sync, s.LastSync), now), liars(syncs, now), refusalProblems(refusals, now)))
+	return before.next(now, slices.Concat(ownProblems(s, now), memberProblems(s, refusals, now), stateProblems(s.Compared), syncProblems(cmp.Or(s.Sync, s.LastSync), now), wrongBlockProblems(syncs, now), refusalProblems(refusals, now)))
 }
 
 func (a Seen) next(now time.Time, problems []problem) (Seen, []status.Alert) {
@@ -43,14 +43,9 @@ func (a Seen) next(now time.Time, problems []problem) (Seen, []status.Alert) {
 	for _, p := range problems {
 		p.text = strings.ReplaceAll(p.text, "\n", "; ")
 		key := key{p.id, p.about}
-		since := p.since
-		if was, known := a[key]; since.IsZero() && known {
-			since = was.since
-		} else if since.IsZero() {
-			since = now
-		}
+		since := cmp.Or(p.since, a[key].since, now)
 		due := now.Sub(since) >= p.hold
-		next[key] = lasting{since: since, due: due, text: p.text}
+		next[key] = problemState{since: since, due: due, text: p.text}
 		if due {
 			out = append(out, status.Alert{ID: p.id, Text: p.text, Since: since})
 		}

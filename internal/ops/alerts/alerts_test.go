@@ -68,7 +68,7 @@ func TestEveryAlert(t *testing.T) {
 	all := slices.Concat(ownProblems(s, now), memberProblems(s, nil, now), ownProblems(&status.Status{NoQuorum: &status.NoQuorum{Since: now}}, now))
 	all = append(all, syncProblems(&status.SyncStatus{Dispute: "two logs", Moved: now.Add(-stalledAfter), Needed: 5, Waiting: "peers"}, now)...)
 	liar := status.SyncStatus{Finished: true, Started: now.Add(-time.Minute), Peers: []status.SyncPeer{{Peer: "liar", Error: "block 7 does not prove"}}}
-	all = append(all, liars([]status.SyncStatus{liar, liar}, now)...)
+	all = append(all, wrongBlockProblems([]status.SyncStatus{liar, liar}, now)...)
 	all = append(all, refusalProblems([]p2p.Refusal{
 		{Peer: "a", At: now, Err: &p2p.RefusedError{Field: "machine"}},
 		{Peer: "b", At: now, Err: &p2p.RefusedError{Field: "version"}},
@@ -122,7 +122,7 @@ func TestMemberDownAdvice(t *testing.T) {
 func TestNoAlert(t *testing.T) {
 	now := time.Now()
 	old := status.SyncStatus{Finished: true, Started: now.Add(-time.Hour), Peers: []status.SyncPeer{{Error: "wrong"}}}
-	require.Empty(t, liars([]status.SyncStatus{old}, now))
+	require.Empty(t, wrongBlockProblems([]status.SyncStatus{old}, now))
 	require.Empty(t, refusalProblems([]p2p.Refusal{
 		{At: now, Err: p2p.ErrWrongKey},
 		{At: now, Err: &p2p.RefusedError{Field: "log", TheirsEnded: 5}},

@@ -130,8 +130,8 @@ func syncProblems(s *status.SyncStatus, now time.Time) (out []problem) {
 	return out
 }
 
-// liars returns the peers that sent a wrong block in a session that runs or ended lately.
-func liars(syncs []status.SyncStatus, now time.Time) (out []problem) {
+// wrongBlockProblems returns the peers that sent a wrong block in a session that runs or ended lately.
+func wrongBlockProblems(syncs []status.SyncStatus, now time.Time) (out []problem) {
 	seen := map[codec.PeerID]bool{}
 	for _, s := range syncs {
 		if s.Finished && now.Sub(s.Started.Add(s.Elapsed)) > lieShown {
@@ -167,7 +167,7 @@ func refusalProblems(all []p2p.Refusal, now time.Time) (out []problem) {
 			ended[where] = append(ended[where], r.Peer.Short())
 		case late, refused != nil && refused.TheirsEnded != 0: // the peer has this problem, and shows it in its own status
 		case refused != nil:
-			out = append(out, differs(r, refused))
+			out = append(out, mismatchProblem(r, refused))
 		case r.Known && errors.Is(r.Err, p2p.ErrWrongKey):
 			out = append(out, problem{
 				id: status.AlertKeyDiffers, about: string(r.Peer),
@@ -185,7 +185,7 @@ func refusalProblems(all []p2p.Refusal, now time.Time) (out []problem) {
 	return out
 }
 
-func differs(r p2p.Refusal, e *p2p.RefusedError) problem {
+func mismatchProblem(r p2p.Refusal, e *p2p.RefusedError) problem {
 	a := problem{about: string(r.Peer)}
 	switch e.Field {
 	case "machine":
