@@ -188,7 +188,7 @@ func (g *Group) changeAccess(ctx context.Context, m codec.Member, change codec.M
 		return err
 	}
 	err := g.changeAndRecord(ctx, change, done)
-	if refused := new(RefusedError); errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*RefusedError](err); ok {
 		_ = g.recordAccess(ctx, fmt.Sprintf("the group kept %s with its right: %s", m.Peer, refused.Reason), func(tx *state.Tx) error { // the refusal is what the caller has to know
 			access.SetRight(tx, m.Peer, m.Granted())
 			return nil
@@ -342,7 +342,7 @@ func (g *Group) invitation() *codec.Present {
 	for _, t := range slices.Backward(g.node.tickets) {
 		if t.Group == g.cfg.Name && t.Invitation != "" {
 			signature := ed25519.Sign(ed25519.NewKeyFromSeed(t.Secret), codec.InvitationText(g.id, t.Invitation, g.node.id))
-			return &codec.Present{Invitation: t.Invitation, Signature: signature, Ephemeral: g.cfg.Ephemeral || g.node.cfg.Data == ""}
+			return &codec.Present{Invitation: t.Invitation, Signature: signature, Ephemeral: g.cfg.Ephemeral}
 		}
 	}
 	return nil

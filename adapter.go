@@ -57,8 +57,7 @@ func (h *handler) Unbonded(peer codec.PeerID) {
 
 func (h *handler) Refused(peer codec.PeerID, err error) {
 	h.Group.Refused(peer, err)
-	var duplicate *p2p.DuplicateError
-	if errors.As(err, &duplicate) && duplicate.Proved {
+	if duplicate, ok := errors.AsType[*p2p.DuplicateError](err); ok && duplicate.Proved {
 		h.Duplicate(duplicate)
 	}
 	h.owner.wakeMonitor()

@@ -238,11 +238,7 @@ func (g *Group) recordChanges(before Phase) Status {
 		}
 	}
 	if s.Phase != before {
-		text := "the node is " + string(s.Phase)
-		if s.Detail != "" {
-			text += ": " + s.Detail
-		}
-		g.events.add(Event{Type: status.EventPhase, Text: text})
+		g.events.add(Event{Type: status.EventPhase, Text: "the node is " + waitsFor(s)})
 	}
 	return s
 }

@@ -77,6 +77,7 @@ func (n *Node) Join(ctx context.Context, cfg GroupConfig, machines ...*machine.M
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
+	cfg.Ephemeral = cfg.Ephemeral || n.cfg.Data == ""
 	if err := checkNew("group", cfg.Name, n.knows(cfg.Name)); err != nil {
 		return nil, err
 	}
@@ -110,7 +111,7 @@ func (n *Node) knows(group string) bool {
 
 func (n *Node) join(ctx context.Context, cfg GroupConfig, machines *state.Machines) (*Group, error) {
 	machines.Log = n.log.With("subsystem", "replay", "group", cfg.Name)
-	g := &Group{node: n, cfg: cfg, machines: machines, start: newStart(), id: groupID(n.cfg.Network, cfg.Name), opened: make(chan struct{}), done: make(chan struct{}), wake: make(chan struct{}, 1), monitored: make(chan struct{})}
+	g := &Group{node: n, cfg: cfg, machines: machines, start: hex.EncodeToString(randomBytes(8)), id: groupID(n.cfg.Network, cfg.Name), opened: make(chan struct{}), done: make(chan struct{}), wake: make(chan struct{}, 1), monitored: make(chan struct{})}
 	g.alarms.Store(&alerts.Seen{})
 	g.ticketKey(slices.Concat([][]byte{cfg.Key}, cfg.MoreKeys))
 	err := g.openMember(ctx)
@@ -121,14 +122,11 @@ func (n *Node) join(ctx context.Context, cfg GroupConfig, machines *state.Machin
 	fromList := g.foundsFromList()
 	g.actors = actors.New(actors.Config{
 		Self: n.id, Group: g.id, Ledger: g.member.Ledger, State: g.member.State, Procedures: machines.Procedures, Role: cfg.Role, Addrs: n.bareAddrs,
-		OnNews: g.recordEvents, ServeRate: cfg.ServeRate, Plain: cfg.NoCompression, ReplaceDead: cfg.ReplaceDead, Ephemeral: cfg.Ephemeral || n.cfg.Data == "", FromList: fromList, Voters: cfg.Voters, KeepLog: cfg.KeepLog, HorizonBlocks: cfg.horizon(), Trust: cfg.Trust, Random: fillRandom, Invitation: g.invitation(),
+		OnNews: g.recordEvents, ServeRate: cfg.ServeRate, Plain: cfg.NoCompression, ReplaceDead: cfg.ReplaceDead, Ephemeral: cfg.Ephemeral, FromList: fromList, Voters: cfg.Voters, KeepLog: cfg.KeepLog, HorizonBlocks: cfg.horizon(), Trust: cfg.Trust, Random: fillRandom, Invitation: g.invitation(),
 		Logger: n.log.With("group", cfg.Name), CommitTook: n.met.CommitTook(cfg.Name), CatchUpTook: n.met.CatchUpTook(cfg.Name),
 	})
 	h := &handler{Group: g.actors, owner: g, founded: make(chan codec.LogID, 1)}
-	g.net, err = n.net.OpenGroup(p2p.GroupConfig{
-		Name: cfg.Name, Key: cfg.Key, MoreKeys: cfg.MoreKeys, Machine: state.Format, Log: g.member.Ledger.LogID, Before: g.member.Ledger.Before, Role: g.actors.Role, Handler: h,
-		Right: func(p codec.PeerID) (codec.Right, bool) { return g.actors.RightOf(p), g.actors.Restricted() },
-	})
+	g.net, err = g.openNet(h, func(p codec.PeerID) (codec.Right, bool) { return g.actors.RightOf(p), g.actors.Restricted() })
 	if err != nil {
 		return nil, errors.Join(err, g.member.Close())
 	}
@@ -148,11 +146,12 @@ func (n *Node) join(ctx context.Context, cfg GroupConfig, machines *state.Machin
 	return g, nil
 }
 
-// newStart returns an id for Boot.
-func newStart() string {
-	var b [8]byte
-	fillRandom(b[:])
-	return hex.EncodeToString(b[:])
+// openNet opens the group in the node's network. right is p2p.GroupConfig.Right.
+func (g *Group) openNet(h *handler, right func(codec.PeerID) (codec.Right, bool)) (*p2p.Group, error) {
+	return g.node.net.OpenGroup(p2p.GroupConfig{
+		Name: g.cfg.Name, Key: g.cfg.Key, MoreKeys: g.cfg.MoreKeys, Machine: state.Format,
+		Log: g.member.Ledger.LogID, Before: g.member.Ledger.Before, Role: h.Role, Handler: h, Right: right,
+	})
 }
 
 // Boot returns an id that changes each time the group is opened on this node. The ids of events
@@ -250,13 +249,7 @@ func (g *Group) foundGroup(ctx context.Context, founded <-chan codec.LogID) erro
 			}
 		}
 	}
-	return g.writeFounding()
-}
-
-// writeFounding makes this node the first member of a new group.
-func (g *Group) writeFounding() error {
-	var nonce [codec.FoundingNonce]byte
-	fillRandom(nonce[:])
+	nonce := [codec.FoundingNonce]byte(randomBytes(codec.FoundingNonce))
 	if err := groupdir.Found(g.member.Ledger, g.node.id, g.node.bareAddrs(), g.cfg.Voters, nonce); err != nil {
 		return fmt.Errorf("found group %q: %w", g.cfg.Name, err)
 	}
@@ -302,13 +295,12 @@ const holdersTime = 2 * time.Second
 // First, Close ends the contexts of functions that hold a lock or a job, and waits up to 2 s until
 // others can have these.
 func (g *Group) Close() error {
-	late, free := time.NewTimer(holdersTime), make(chan struct{})
-	defer late.Stop()
+	late, free := time.After(holdersTime), make(chan struct{})
 	g.machines.StopHolders(func() { close(free) })
 	select {
 	case <-free:
 	case <-g.actors.Done():
-	case <-late.C:
+	case <-late:
 	}
 	g.actors.Close()
 	<-g.monitored // after done

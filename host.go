@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/logmesh/logmesh/actors"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/machine"
@@ -77,20 +76,16 @@ func (b backend) Confirm(ctx context.Context) error {
 }
 
 func (b backend) Execute(ctx context.Context, request []byte) (state.Outcome, error) {
-	call, err := b.g.actors.Begin(request)
+	g := b.g
+	call, err := g.actors.Begin(request)
 	if err != nil {
-		return state.Outcome{}, b.g.withCause(err)
+		return state.Outcome{}, g.withCause(err)
 	}
-	return b.g.await(ctx, call)
-}
-
-func (g *Group) await(ctx context.Context, call *actors.Call) (state.Outcome, error) {
 	o, maybe, err := g.actors.Await(ctx, call)
-	var full *DiskFullError
 	switch {
 	case err != nil && maybe:
 		return state.Outcome{}, &UnknownOutcomeError{Cause: g.actors.WithQuorum(err)}
-	case errors.As(err, &full):
+	case errors.As(err, new(*DiskFullError)):
 		return state.Outcome{}, err
 	case err != nil:
 		return state.Outcome{}, g.withCause(g.actors.NotTaken(err))

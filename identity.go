@@ -16,10 +16,12 @@ import (
 )
 
 // NewKey is a fresh group key of 32 random bytes.
-func NewKey() []byte {
-	key := make([]byte, p2p.GroupKeySize)
-	fillRandom(key)
-	return key
+func NewKey() []byte { return randomBytes(p2p.GroupKeySize) }
+
+func randomBytes(n int) []byte {
+	b := make([]byte, n)
+	fillRandom(b)
+	return b
 }
 
 // fillRandom fills b from the system's source; crypto/rand.Read never fails.
@@ -27,7 +29,6 @@ func fillRandom(b []byte) { _, _ = rand.Read(b) }
 
 const (
 	identityFile = "identity.key"
-	groupsDir    = groupdir.GroupsDir
 	maxIdentity  = 1 << 10 // bytes in the file, which needs 65
 )
 
@@ -52,15 +53,20 @@ func loadIdentity(dir string) ([]byte, error) {
 	return seed, nil
 }
 
+// hasGroups reports whether a node's directory has groups.
+func hasGroups(dir string) bool {
+	groups, _ := os.ReadDir(filepath.Join(dir, groupdir.GroupsDir)) // a new directory lacks it
+	return len(groups) > 0
+}
+
 func newIdentity(dir, path string) ([]byte, error) {
-	if old, err := os.ReadDir(filepath.Join(dir, groupsDir)); err == nil && len(old) > 0 {
+	if hasGroups(dir) {
 		return nil, fmt.Errorf("%s is missing, but %s holds the groups of the node it belonged to; put the file back, or start with an empty directory", path, dir)
 	}
 	if err := datadir.Make(dir); err != nil {
 		return nil, fmt.Errorf("make the node's directory: %w", err)
 	}
-	seed := make([]byte, p2p.SeedSize)
-	fillRandom(seed)
+	seed := randomBytes(p2p.SeedSize)
 	if err := secret.WriteNewFile(path, []byte(hex.EncodeToString(seed)+"\n")); err != nil {
 		return nil, fmt.Errorf("write the node's identity: %w", err)
 	}

@@ -157,7 +157,7 @@ func (g *Group) Transfer(ctx context.Context, id codec.RaftID) error {
 // or makes voters standbys, one at a time.
 func (g *Group) SetVoters(ctx context.Context, voters int) error {
 	if voters < 1 || voters > codec.MaxVoters {
-		return &RefusedError{Reason: fmt.Sprintf("a target of %d voters: 1 to %d are allowed", voters, codec.MaxVoters)}
+		return refuse("a target of %d voters: 1 to %d are allowed", voters, codec.MaxVoters)
 	}
 	return g.change(ctx, &codec.Retarget{Voters: uint64(voters)})
 }
@@ -225,10 +225,7 @@ func (g *Group) mayReturn(ctx context.Context, id codec.RaftID, left bool) (bool
 	// The handler of a group that is not started drops all messages.
 	idle := actors.New(actors.Config{Self: g.node.id, Group: g.id, Ledger: g.member.Ledger, Logger: g.node.log.With("group", g.cfg.Name)})
 	defer idle.Close()
-	net, err := g.node.net.OpenGroup(p2p.GroupConfig{
-		Name: g.cfg.Name, Key: g.cfg.Key, MoreKeys: g.cfg.MoreKeys, Machine: state.Format, Log: g.member.Ledger.LogID, Before: g.member.Ledger.Before,
-		Role: idle.Role, Handler: &handler{Group: idle, owner: g},
-	})
+	net, err := g.openNet(&handler{Group: idle, owner: g}, nil)
 	if err != nil {
 		return false, err
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -63,19 +62,17 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if groups, _ := os.ReadDir(filepath.Join(cfg.Data, groupsDir)); cfg.Data == "" || len(groups) == 0 {
+	if cfg.Data == "" || !hasGroups(cfg.Data) {
 		if err := checkNew("network", cfg.Network, len(tickets) > 0); err != nil {
 			return nil, err
 		}
 	}
-	seed := make([]byte, p2p.SeedSize)
-	if cfg.Data == "" {
-		fillRandom(seed)
-	} else if seed, err = loadIdentity(cfg.Data); err != nil {
-		return nil, err
-	}
+	seed := randomBytes(p2p.SeedSize)
 	alone, release := true, func() error { return nil }
 	if cfg.Data != "" {
+		if seed, err = loadIdentity(cfg.Data); err != nil {
+			return nil, err
+		}
 		datadir.Sweep(cfg.Data, false)
 		alone, release = datadir.Claim(cfg.Data)
 	}

@@ -124,11 +124,10 @@ func (cfg RecoverConfig) noGroup() error {
 }
 
 func (cfg RecoverConfig) explain(err error) error {
-	var damage *ledger.DamageError
 	switch {
 	case errors.Is(err, ledger.ErrInUse):
 		return fmt.Errorf("the node in %s is running: stop it first: %w", cfg.Data, err)
-	case errors.As(err, &damage):
+	case errors.As(err, new(*ledger.DamageError)):
 		return fmt.Errorf("a damaged log is not recovered from; take another member's directory, or start the node once, so that it repairs what it can: %w", err)
 	case errors.Is(err, ledger.ErrNotAdopted):
 		return fmt.Errorf("take the directory of a member: %w", ledger.ErrNotAdopted)

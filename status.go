@@ -82,10 +82,7 @@ func (g *Group) unreachable() []UnreachablePeer {
 		if !r.Known {
 			continue
 		}
-		reason := r.Err
-		if err := errors.Unwrap(r.Err); err != nil {
-			reason = err // without the peer's id
-		}
+		reason := cmp.Or(errors.Unwrap(r.Err), r.Err) // without the peer's id
 		out = append(out, UnreachablePeer{Peer: r.Peer, Reason: reason.Error()})
 	}
 	return append(out, g.net.Unreachable()...)
@@ -200,5 +197,5 @@ func (g *Group) Wait(ctx context.Context, until Condition) (Status, error) {
 	}
 }
 
-// waitsFor names the phase of a node that is not online, and what it waits for.
+// waitsFor names the phase of a node, and what it waits for.
 func waitsFor(s Status) string { return strings.TrimSuffix(string(s.Phase)+": "+s.Detail, ": ") }

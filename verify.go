@@ -47,20 +47,16 @@ const (
 
 // verifyDaily compares the members once a day while this node leads.
 func (g *Group) verifyDaily() {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
 	for {
-		t := time.NewTimer(verifyEvery + rand.N(verifyEvery/12)) // not all groups at once
 		select {
-		case <-t.C:
+		case <-time.After(verifyEvery + rand.N(verifyEvery/12)): // not all groups at once
 		case <-g.done:
-			t.Stop()
 			return
 		}
 		if g.Status().Role != "leader" {
 			continue
 		}
-		ctx, stop := context.WithTimeout(ctx, verifyTime)
+		ctx, stop := context.WithTimeout(context.Background(), verifyTime)
 		if _, err := g.Verify(ctx); err != nil && !errors.Is(err, ErrAlone) {
 			g.node.log.Warn("the members' states were not compared", "group", g.cfg.Name, "err", err)
 		}
