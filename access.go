@@ -128,7 +128,7 @@ func (g *Group) Invite(ctx context.Context, i Invitation) (Ticket, error) {
 	what := fmt.Sprintf("invited nodes with the right to %v by the invitation %s", i.Right, i.Name)
 	err = g.recordAccess(ctx, what, func(tx *state.Tx) error {
 		if access.Taken(tx, row.Log, i.Name) {
-			return taken(i.Name)
+			return nameTaken(i.Name)
 		}
 		if i.Expires != Forever {
 			row.Until = tx.Now.Add(i.Expires)
@@ -141,12 +141,12 @@ func (g *Group) Invite(ctx context.Context, i Invitation) (Ticket, error) {
 	return t, err
 }
 
-func taken(name string) error {
+func nameTaken(name string) error {
 	return refuse("there is an invitation or a token with the name %s: revoke it first, or choose another name", name)
 }
 
-// cameBy reports whether a member came by an invitation.
-func (g *Group) cameBy(invitation string) bool {
+// hasInvitedMember reports whether a member came by an invitation.
+func (g *Group) hasInvitedMember(invitation string) bool {
 	return slices.ContainsFunc(g.Members().Members, func(m MemberStatus) bool { return m.Invitation == invitation })
 }
 
@@ -154,7 +154,7 @@ func (g *Group) cameBy(invitation string) bool {
 // leave; 0: until the right changes. A voter or standby becomes an observer unless it keeps RightOperate without an end.
 // The errors are those of Remove, and *UnknownMemberError.
 func (g *Group) SetRight(ctx context.Context, peer PeerID, r Right, lasts time.Duration) error {
-	m, ok := g.configured(peer)
+	m, ok := g.memberOf(peer)
 	if !ok {
 		return &UnknownMemberError{Name: string(peer), Candidates: g.Members().Members}
 	}
@@ -173,7 +173,7 @@ func (g *Group) SetRight(ctx context.Context, peer PeerID, r Right, lasts time.D
 	return g.changeAccess(ctx, m, q, "asked to "+what, what, func(tx *state.Tx) { access.SetRight(tx, peer, grant) })
 }
 
-func (g *Group) configured(peer PeerID) (codec.Member, bool) {
+func (g *Group) memberOf(peer PeerID) (codec.Member, bool) {
 	_, config := g.member.Ledger.RaftApplied()
 	return config.ByPeer(peer)
 }
@@ -214,7 +214,7 @@ func (g *Group) Revoke(ctx context.Context, name string) error { return g.revoke
 // RevokeNodes is Revoke, and also removes the nodes that came by an invitation, one after the other. The errors are those
 // of Remove. The nodes that were removed before an error stay out.
 func (g *Group) RevokeNodes(ctx context.Context, name string) error {
-	nodes, change := g.cameBy(name), &codec.Revoke{Invitation: name}
+	nodes, change := g.hasInvitedMember(name), &codec.Revoke{Invitation: name}
 	if err := g.revoke(ctx, name, nodes); err != nil {
 		return err
 	}
@@ -251,7 +251,7 @@ func (g *Group) revoke(ctx context.Context, name string, ended bool) error {
 // formerMembers lists the peers that are no members, and may return.
 func (g *Group) formerMembers(tx *state.Tx) []access.Return {
 	return slices.DeleteFunc(access.Returns(tx, g.member.Ledger.LogID()), func(r access.Return) bool {
-		_, member := g.configured(r.Peer)
+		_, member := g.memberOf(r.Peer)
 		return member
 	})
 }
@@ -269,7 +269,7 @@ func (g *Group) NewToken(ctx context.Context, name string, r Right, lasts time.D
 	t := access.Token{Name: name, Right: r, Log: g.member.Ledger.LogID()}
 	return secret, g.recordAccess(ctx, fmt.Sprintf("made the token %s with the right to %v", name, r), func(tx *state.Tx) error {
 		if access.Taken(tx, t.Log, name) {
-			return taken(name)
+			return nameTaken(name)
 		}
 		if lasts != 0 {
 			t.Until = tx.Now.Add(lasts)
@@ -286,12 +286,12 @@ func (g *Group) SetKeys(keys ...[]byte) error {
 	if err := g.net.SetKeys(keys...); err != nil {
 		return err
 	}
-	g.ticketKey(keys)
+	g.setTicketKey(keys)
 	return nil
 }
 
-// ticketKey makes the last of the keys the one for tickets.
-func (g *Group) ticketKey(keys [][]byte) {
+// setTicketKey makes the last of the keys the one for tickets.
+func (g *Group) setTicketKey(keys [][]byte) {
 	key := slices.Clone(keys[len(keys)-1])
 	g.key.Store(&key)
 }

@@ -35,7 +35,7 @@ type handler struct {
 func (h *handler) Bonded(peer codec.PeerID, log codec.LogID, bootstrap bool) {
 	h.owner.events.add(Event{Type: status.EventPeerBonded, Peer: peer, Text: peer.Short() + " proved the group key"})
 	h.owner.wakeMonitor()
-	if h.owner.founds() && !log.IsZero() {
+	if h.owner.isFounding() && !log.IsZero() {
 		select {
 		case h.founded <- log:
 		default:

@@ -99,7 +99,7 @@ func (g *Group) withCause(err error) error {
 		}
 	case errors.Is(err, ErrNoLeader):
 		if s := g.Status(); s.Phase != status.PhaseOnline {
-			return fmt.Errorf("%w; this node is %s", err, waitsFor(s))
+			return fmt.Errorf("%w; this node is %s", err, phaseText(s))
 		}
 	}
 	return err

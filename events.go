@@ -90,7 +90,7 @@ func (g *Group) Events(ctx context.Context, after uint64) iter.Seq[Event] {
 			case <-more:
 			case <-ctx.Done():
 				return
-			case <-g.monitored:
+			case <-g.monitorDone:
 				if g.LastEvent() == after {
 					return
 				}
@@ -201,7 +201,7 @@ func (g *Group) wakeMonitor() {
 // happened that may have changed them, and now and then. It looks for the last time
 // when the group has been closed.
 func (g *Group) monitor() {
-	defer close(g.monitored)
+	defer close(g.monitorDone)
 	last := g.LastEvent()
 	for s := g.recordChanges(""); ; s = g.recordChanges(s.Phase) {
 		checked, every := time.Now(), monitorEvery
@@ -227,18 +227,18 @@ func (g *Group) monitor() {
 // recordChanges adds events for the alerts that changed, and for the phase if it is not as
 // before. It returns the status. Only monitor calls it.
 func (g *Group) recordChanges(before Phase) Status {
-	s, next := g.look()
-	for _, e := range g.alarms.Load().Changes(next) {
+	s, next := g.statusAndProblems()
+	for _, e := range g.problems.Load().Changes(next) {
 		g.events.add(e)
 	}
-	g.alarms.Store(&next)
+	g.problems.Store(&next)
 	if s.Phase == PhaseOnline && before != PhaseOnline && g.dir() != "" {
 		if err := groupdir.DropFormer(g.dir()); err != nil {
 			g.node.log.Warn("the directory of a former membership is not deleted", "subsystem", "group", "group", g.cfg.Name, "err", err)
 		}
 	}
 	if s.Phase != before {
-		g.events.add(Event{Type: status.EventPhase, Text: "the node is " + waitsFor(s)})
+		g.events.add(Event{Type: status.EventPhase, Text: "the node is " + phaseText(s)})
 	}
 	return s
 }

@@ -29,7 +29,7 @@ import (
 type Group struct {
 	node     *Node
 	cfg      GroupConfig
-	start    string // see Boot
+	boot     string // see Boot
 	id       codec.GroupID
 	member   *groupdir.Member
 	machines *state.Machines
@@ -40,10 +40,10 @@ type Group struct {
 	opened   chan struct{}          // net is set
 	done     chan struct{}          // everything here is closed
 
-	events    journal
-	wake      chan struct{}               // something may have changed the phase or the alerts
-	monitored chan struct{}               // monitor has ended
-	alarms    atomic.Pointer[alerts.Seen] // as monitor saw them last
+	events      journal
+	wake        chan struct{}               // something may have changed the phase or the alerts
+	monitorDone chan struct{}               // monitor has ended
+	problems    atomic.Pointer[alerts.Seen] // as monitor saw them last
 
 	compared atomic.Pointer[Comparison] // the last one; nil: there was none
 
@@ -111,9 +111,9 @@ func (n *Node) knows(group string) bool {
 
 func (n *Node) join(ctx context.Context, cfg GroupConfig, machines *state.Machines) (*Group, error) {
 	machines.Log = n.log.With("subsystem", "replay", "group", cfg.Name)
-	g := &Group{node: n, cfg: cfg, machines: machines, start: hex.EncodeToString(randomBytes(8)), id: groupID(n.cfg.Network, cfg.Name), opened: make(chan struct{}), done: make(chan struct{}), wake: make(chan struct{}, 1), monitored: make(chan struct{})}
-	g.alarms.Store(&alerts.Seen{})
-	g.ticketKey(slices.Concat([][]byte{cfg.Key}, cfg.MoreKeys))
+	g := &Group{node: n, cfg: cfg, machines: machines, boot: hex.EncodeToString(randomBytes(8)), id: groupID(n.cfg.Network, cfg.Name), opened: make(chan struct{}), done: make(chan struct{}), wake: make(chan struct{}, 1), monitorDone: make(chan struct{})}
+	g.problems.Store(&alerts.Seen{})
+	g.setTicketKey(slices.Concat([][]byte{cfg.Key}, cfg.MoreKeys))
 	err := g.openMember(ctx)
 	if err != nil {
 		return nil, err
@@ -140,7 +140,7 @@ func (n *Node) join(ctx context.Context, cfg GroupConfig, machines *state.Machin
 		}
 	}
 	g.actors.Start(network{g.net})
-	go g.watch()
+	go g.closeAfterActors()
 	go g.monitor()
 	go g.verifyDaily()
 	return g, nil
@@ -156,7 +156,7 @@ func (g *Group) openNet(h *handler, right func(codec.PeerID) (codec.Right, bool)
 
 // Boot returns an id that changes each time the group is opened on this node. The ids of events
 // begin with 1 then.
-func (g *Group) Boot() string { return g.start }
+func (g *Group) Boot() string { return g.boot }
 
 // dir is the directory of the group; empty: in memory.
 func (g *Group) dir() string {
@@ -199,7 +199,7 @@ func (g *Group) openMember(ctx context.Context) (err error) {
 		rows = seam.Of(ctx).Rows(state.NewMemory())
 	}
 	if at := g.member.Ledger.Removed(); at != 0 {
-		again, returnErr := g.returns(ctx)
+		again, returnErr := g.rejoin(ctx)
 		if again {
 			return g.openMember(ctx)
 		}
@@ -215,8 +215,8 @@ func (g *Group) openMember(ctx context.Context) (err error) {
 	return nil
 }
 
-// founds reports whether this node is about to found the group.
-func (g *Group) founds() bool {
+// isFounding reports whether this node is about to found the group.
+func (g *Group) isFounding() bool {
 	return g.cfg.Found && g.member.Ledger.LogID().IsZero() && !g.foundsFromList()
 }
 
@@ -233,7 +233,7 @@ func (g *Group) logIsEmpty() bool {
 
 // foundGroup founds the group if that is asked for and the ledger has none yet.
 func (g *Group) foundGroup(ctx context.Context, founded <-chan codec.LogID) error {
-	if !g.founds() {
+	if !g.isFounding() {
 		return nil
 	}
 	if len(g.node.dial) > 0 {
@@ -274,8 +274,8 @@ func (g *Group) rebond() {
 	}
 }
 
-// watch closes everything when the actors have stopped, by themselves or by Close.
-func (g *Group) watch() {
+// closeAfterActors closes everything when the actors have stopped, by themselves or by Close.
+func (g *Group) closeAfterActors() {
 	<-g.actors.Done()
 	g.closeErr = errors.Join(g.net.Close(), g.member.Close())
 	g.node.forget(g.cfg.Name)
@@ -303,7 +303,7 @@ func (g *Group) Close() error {
 	case <-late:
 	}
 	g.actors.Close()
-	<-g.monitored // after done
+	<-g.monitorDone // after done
 	return g.closeErr
 }
 

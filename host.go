@@ -142,16 +142,16 @@ func (g *Group) Shared() *mesh.Shared { return g.net.Mesh().Shared() }
 // SetTags replaces the tags that the node announces, of which Config.Tags has the first ones.
 func (n *Node) SetTags(tags ...string) error { return n.net.SetTags(tags) }
 
-// used lists the streams and functions that the program has used.
-func (n *Node) used() []status.MeshService {
+// usedServices lists the streams and functions that the program has used.
+func (n *Node) usedServices() []status.MeshService {
 	out := n.Shared().Services()
 	for _, g := range n.open() {
-		out = append(out, named(g.Shared().Services(), g.cfg.Name)...)
+		out = append(out, withGroup(g.Shared().Services(), g.cfg.Name)...)
 	}
 	return out
 }
 
-func named(services []status.MeshService, group string) []status.MeshService {
+func withGroup(services []status.MeshService, group string) []status.MeshService {
 	for i := range services {
 		services[i].Group = group
 	}
@@ -163,7 +163,7 @@ func named(services []status.MeshService, group string) []status.MeshService {
 func (n *Node) Services() []status.MeshService {
 	out := append([]status.MeshService{}, n.net.Mesh().Services()...)
 	for _, g := range n.open() {
-		out = append(out, named(g.net.Mesh().Services(), g.cfg.Name)...)
+		out = append(out, withGroup(g.net.Mesh().Services(), g.cfg.Name)...)
 	}
 	return out
 }

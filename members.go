@@ -115,7 +115,7 @@ func (g *Group) remove(ctx context.Context, id codec.RaftID, keepInvitation bool
 		if err := g.recordAccess(ctx, done, func(tx *state.Tx) error { keepOut(tx); return nil }); err != nil {
 			return err
 		}
-		if m, member = g.configured(m.Peer); !member { // it may have returned meanwhile
+		if m, member = g.memberOf(m.Peer); !member { // it may have returned meanwhile
 			return nil
 		}
 	}
@@ -192,9 +192,9 @@ const (
 	returnRetry = 200 * time.Millisecond // between two questions
 )
 
-// returns lets a node that the group has removed join it again, as a new member. It moves the old directory aside,
+// rejoin lets a node that the group has removed join it again, as a new member. It moves the old directory aside,
 // because a removed member must not vote under its old raft id. It returns false if the node must stay out.
-func (g *Group) returns(ctx context.Context) (bool, error) {
+func (g *Group) rejoin(ctx context.Context) (bool, error) {
 	dir, id := g.dir(), g.member.Ledger.RaftID()
 	if dir == "" {
 		return false, nil

@@ -93,7 +93,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		alone: alone, release: release, groups: map[string]*Group{},
 	}
 	n.met = metrics.NewNode(metrics.Source{
-		Peer: string(n.id), Network: cfg.Network, Groups: n.measured, Net: net.Counts, Mesh: n.used, Library: library,
+		Peer: string(n.id), Network: cfg.Network, Groups: n.groupMetrics, Net: net.Counts, Mesh: n.usedServices, Library: library,
 	})
 	return n, nil
 }
@@ -216,8 +216,8 @@ func (n *Node) open() []*Group {
 	return slices.DeleteFunc(slices.Collect(maps.Values(n.groups)), func(g *Group) bool { return g == nil }) // nil: it is being opened
 }
 
-// measured returns what the metrics show of each open group.
-func (n *Node) measured() []metrics.Group {
+// groupMetrics returns what the metrics show of each open group.
+func (n *Node) groupMetrics() []metrics.Group {
 	var out []metrics.Group
 	for _, g := range n.open() {
 		out = append(out, metrics.Group{Status: g.Status(), Counts: g.actors.Counts(), Ledger: g.member.Ledger.Counts(), Free: g.member.Ledger.FreeBytes()})

@@ -47,12 +47,12 @@ const (
 
 // Status returns the state of the group as this node sees it now.
 func (g *Group) Status() Status {
-	s, _ := g.look()
+	s, _ := g.statusAndProblems()
 	return s
 }
 
-// look returns the status, and the problems behind its alerts.
-func (g *Group) look() (Status, alerts.Seen) {
+// statusAndProblems returns the status, and the problems behind its alerts.
+func (g *Group) statusAndProblems() (Status, alerts.Seen) {
 	s := g.actors.Status()
 	s.Network, s.Group, s.Machine = g.node.cfg.Network, g.cfg.Name, g.machines.String()
 	s.Reach, s.Unreachable = g.node.net.OwnAddrs(), g.unreachable()
@@ -70,7 +70,7 @@ func (g *Group) look() (Status, alerts.Seen) {
 	}
 	s.Compared = g.compared.Load()
 	var seen alerts.Seen
-	seen, s.Alerts = alerts.Look(*g.alarms.Load(), &s, g.actors.Syncs(0), g.net.Refusals(), time.Now())
+	seen, s.Alerts = alerts.Look(*g.problems.Load(), &s, g.actors.Syncs(0), g.net.Refusals(), time.Now())
 	return s, seen
 }
 
@@ -189,7 +189,7 @@ func (g *Group) Wait(ctx context.Context, until Condition) (Status, error) {
 		select {
 		case <-ctx.Done():
 			return s, fmt.Errorf("the condition does not hold, the group is %s (members: %d, voters: %d, applied: %d): %w",
-				waitsFor(s), len(s.Members), voters(s), s.Applied, ctx.Err())
+				phaseText(s), len(s.Members), voters(s), s.Applied, ctx.Err())
 		case <-g.done:
 			return s, cmp.Or(g.Err(), ErrClosed)
 		case <-time.After(min(max(time.Since(began)/16, waitEvery), waitMost)):
@@ -197,5 +197,5 @@ func (g *Group) Wait(ctx context.Context, until Condition) (Status, error) {
 	}
 }
 
-// waitsFor names the phase of a node, and what it waits for.
-func waitsFor(s Status) string { return strings.TrimSuffix(string(s.Phase)+": "+s.Detail, ": ") }
+// phaseText names the phase of a node, and what it waits for.
+func phaseText(s Status) string { return strings.TrimSuffix(string(s.Phase)+": "+s.Detail, ": ") }
