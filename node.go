@@ -177,14 +177,16 @@ func (n *Node) reserve(name string) error {
 }
 
 // put enters a group under its reserved name. It fails if the node was closed
-// meanwhile.
+// meanwhile. A group that has stopped meanwhile has given the name up, and is not entered.
 func (n *Node) put(name string, g *Group) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {
 		return ErrClosed
 	}
-	n.groups[name] = g
+	if other, reserved := n.groups[name]; reserved && other == nil {
+		n.groups[name] = g
+	}
 	return nil
 }
 
