@@ -38,7 +38,7 @@ var networkMetrics = []metric[p2p.Counts]{
 // The values of labels that are shown from the start.
 var (
 	blockedKinds  = []string{"conn", "stream", "peer", "protocol", "service", "memory"}
-	refusedFields = []string{"key", "machine", "log", "version"}
+	refusedFields = []string{"key", "machine", "log", "version", "identity"}
 	topics        = []string{"network", "group"}
 	outcomes      = []string{"delivered", "duplicate", "ignored", "rejected", "overload"}
 	directions    = []string{"received", "sent", "dropped"}
