@@ -52,6 +52,9 @@ Exit status 0: all nodes have one digest, and the late nodes export the files th
 }
 
 func (q *quickstart) run(ctx context.Context) (err error) {
+	if q.nodes < 1 {
+		return fmt.Errorf("--nodes %d: the late nodes need at least 1 member", q.nodes)
+	}
 	if q.input == "" {
 		root, err := exec.CommandContext(ctx, "go", "env", "GOROOT").Output()
 		if err != nil {
