@@ -89,7 +89,7 @@ func (d *dataDir) removeNodeFile() error {
 
 // holdsAnyGroup reports whether the node of a data directory took part in a group before.
 func holdsAnyGroup(dir string) bool {
-	entries, err := os.ReadDir(filepath.Join(dir, groupsDir))
+	entries, err := os.ReadDir(filepath.Join(dir, groupdir.GroupsDir))
 	return err == nil && len(entries) > 0
 }
 
@@ -130,7 +130,6 @@ const (
 	lockFileName = "lock"
 
 	membershipFileName = "group.json"
-	groupsDir          = "groups" // made by the node: a ledger for each group
 )
 
 // defaultData returns the default data directory, in the XDG data directory.

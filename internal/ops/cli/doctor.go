@@ -151,7 +151,7 @@ output.`,
 		Example: `  logmesh support
   logmesh support --data node2 node2.tar.gz
   logmesh support --node 127.0.0.1:6171 - | tar tz`,
-		Args: cobra.MaximumNArgs(1),
+		Args: optionalArg,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			file := time.Now().UTC().Format("logmesh-support-20060102-150405.tar.gz")
 			if len(args) == 1 {

@@ -224,7 +224,7 @@ func (a *app) kvScan() *cobra.Command {
 		Long: `List keys in byte order with their values. Each line has a key, a tab and the value. Text that is not
 printable is quoted as in Go. --json prints records that "kv import" reads.`,
 		Example: "  logmesh kv scan --keys-only\n  logmesh kv scan src/ --limit 10\n  logmesh kv scan --json > all.ndjson",
-		Args:    cobra.MaximumNArgs(1),
+		Args:    optionalArg,
 
 		ValidArgsFunction: a.completeFromNode(keyCompletions),
 	}

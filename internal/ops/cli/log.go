@@ -55,7 +55,7 @@ func ledgerDir(dir, group string) (string, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return "", err
 	}
-	groups := filepath.Join(dir, groupsDir)
+	groups := filepath.Join(dir, groupdir.GroupsDir)
 	if !exists(groups) {
 		return dir, nil // not a node's directory: a ledger's
 	}

@@ -28,7 +28,7 @@ func (a *app) tableList() *cobra.Command {
 		Use:   "list",
 		Short: "List the tables that have rows",
 		Long:  "List the tables that have rows, as machine.table.",
-		Args:  cobra.NoArgs,
+		Args:  exactArgs(),
 	}, func(ctx context.Context, c *api.Client, _ []string) error {
 		all, err := c.Tables(ctx, a.read())
 		if err != nil {

@@ -181,6 +181,11 @@ func exactArgs(names ...string) cobra.PositionalArgs {
 	}
 }
 
+// optionalArg allows one argument, or none.
+func optionalArg(cmd *cobra.Command, args []string) error {
+	return exactArgs()(cmd, args[min(1, len(args)):])
+}
+
 // explain adds the remedy to an error of the node that p runs.
 func (p plan) explain(err error) error {
 	var foreign *ledger.ForeignError

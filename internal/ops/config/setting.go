@@ -202,8 +202,10 @@ func Explain(value pflag.Value, err error) error {
 	switch value.Type() {
 	case "bool":
 		return errors.New("it must be true or false")
-	case "int", "int64", "uint64", "float64":
+	case "int", "int64", "uint64":
 		return errors.New("it must be a whole number")
+	case "float64":
+		return errors.New("it must be a number")
 	case "duration":
 		return errors.New("it must be a length of time, as in 30s or 2m")
 	}

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -109,7 +110,8 @@ func (s *Subject) versions(f *findings, peers []logmesh.PeerStatus) {
 	if s.Version == "" || len(others) == 0 {
 		return
 	}
-	for version, who := range others {
+	for _, version := range slices.Sorted(maps.Keys(others)) {
+		who := others[version]
 		f.warn(check, "run the same version on all; upgrade one after the other", "%d peers run %s, this program is %s: %s", len(who), version, s.Version, short(who))
 	}
 }

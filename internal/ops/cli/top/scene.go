@@ -68,8 +68,8 @@ func (s Scene) live() *logmesh.SyncStatus {
 	return nil
 }
 
-// selectablePeers returns the peers that can be chosen, in the order of the screen: members,
-// peers that deliver blocks, and connected peers.
+// selectablePeers returns the peers that can be chosen, in the order of the screen: peers that
+// deliver blocks, members, and connected peers.
 func (s Scene) selectablePeers() []codec.PeerID {
 	var out []codec.PeerID
 	add := func(p codec.PeerID) {
