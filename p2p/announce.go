@@ -8,7 +8,6 @@ import (
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
 	"github.com/libp2p/go-libp2p/core/peer"
-	ma "github.com/multiformats/go-multiaddr"
 	"golang.org/x/time/rate"
 
 	"github.com/logmesh/logmesh/codec"
@@ -55,8 +54,8 @@ func newAnnouncer(n *Net) (*announcer, error) {
 	}
 	n.wg.Go(a.announceLoop)
 	a.serve(n.ctx, &n.wg, func(msg *pubsub.Message) {
-		if m, ok := msg.ValidatorData.(*codec.Announcement); ok {
-			a.heard(msg.GetFrom(), m)
+		if e, ok := msg.ValidatorData.(*entry); ok {
+			a.heard(msg.GetFrom(), e)
 		}
 	}, func(peer.ID) { kick(a.came) })
 	return a, nil
@@ -174,10 +173,14 @@ func (a *announcer) validate(_ context.Context, relay peer.ID, msg *pubsub.Messa
 	if m.Peer != codec.PeerID(author.String()) {
 		return pubsub.ValidationReject
 	}
-	if author != a.net.id && (!a.introduced(author, relay) || !a.sequences.grows(author, m.Seq) || !a.rates.take(author)) {
+	if author == a.net.id {
+		return pubsub.ValidationAccept
+	}
+	if !a.introduced(author, relay) || !a.sequences.grows(author, m.Seq) || !a.rates.take(author) {
 		return pubsub.ValidationIgnore
 	}
-	if author != a.net.id && a.net.nodes.spares(author, newEntry(author, &m, time.Now())) {
+	e := newEntry(author, &m, time.Now())
+	if a.net.nodes.spares(author, e) {
 		limit := a.plainStrangers
 		if a.net.isKnown(author) {
 			limit = a.plain
@@ -186,11 +189,11 @@ func (a *announcer) validate(_ context.Context, relay peer.ID, msg *pubsub.Messa
 			return pubsub.ValidationIgnore
 		}
 		if !a.net.relaysInCrowd() {
-			a.heard(author, &m)
+			a.heard(author, e)
 			return pubsub.ValidationIgnore
 		}
 	}
-	msg.ValidatorData = &m
+	msg.ValidatorData = e
 	return pubsub.ValidationAccept
 }
 
@@ -212,24 +215,20 @@ func (a *announcer) forget(now time.Time) {
 	a.relays.forget(now)
 }
 
-func (a *announcer) heard(p peer.ID, m *codec.Announcement) {
-	a.net.clocks.heard(p, m.Seq, time.Now())
-	if a.net.nodes.hear(p, m, time.Now()) {
+func (a *announcer) heard(p peer.ID, e *entry) {
+	a.net.clocks.heard(p, e.seq, time.Now())
+	if a.net.nodes.hear(p, e) {
 		a.net.wakeMesh()
 	}
-	var addrs []ma.Multiaddr
-	for _, tag := range m.Groups {
+	for _, tag := range e.groups {
 		g := a.net.group(tag.Group)
 		if g == nil {
 			continue
 		}
-		if addrs == nil {
-			addrs = dialable(p, m.Addrs)
-			if a.net.isKnown(p) {
-				a.net.host.Peerstore().AddAddrs(p, addrs, addrTTL)
-			}
+		if a.net.isKnown(p) {
+			a.net.host.Peerstore().AddAddrs(p, e.addrs, addrTTL)
 		}
-		g.heardOf(p, addrs)
+		g.heardOf(p, e.addrs)
 		g.heardRole(p, tag.Role)
 	}
 }

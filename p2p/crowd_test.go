@@ -25,7 +25,8 @@ func withRole(role codec.Role) *codec.Announcement {
 func heardOfMany(count int, now time.Time) *directory {
 	d := newDirectory()
 	for i := range count {
-		d.hear(peer.ID(fmt.Sprint("plain", i)), withRole(codec.RoleObserver), now)
+		p := peer.ID(fmt.Sprint("plain", i))
+		d.hear(p, newEntry(p, withRole(codec.RoleObserver), now))
 	}
 	return d
 }
@@ -42,7 +43,7 @@ func TestCrowdLimitsPlainAnnouncements(t *testing.T) {
 				author, err := peer.IDFromPublicKey(key)
 				require.NoError(t, err)
 				if before != nil {
-					n.nodes.hear(author, before, time.Now())
+					n.nodes.hear(author, newEntry(author, before, time.Now()))
 				}
 				m.Peer, m.Seq = codec.PeerID(author.String()), 1
 				data, err := codec.Encode(m)
@@ -75,7 +76,7 @@ func TestCrowdLimitsPlainAnnouncements(t *testing.T) {
 func TestPlainNodesAreKeptLonger(t *testing.T) {
 	start, absent := time.Unix(1e9, 0), func(peer.ID) bool { return false }
 	d := heardOfMany(100, start)
-	d.hear("voter", withRole(codec.RoleVoter), start)
+	d.hear("voter", newEntry("voter", withRole(codec.RoleVoter), start))
 	d.forget(start.Add(2*d.plainEvery()), absent)
 	require.Equal(t, 100, d.count())
 	d.forget(start.Add(4*d.plainEvery()), absent)
@@ -108,6 +109,6 @@ func TestPlainAnnouncementsAreRare(t *testing.T) {
 	for _, news := range []*codec.Announcement{plain, moved, plain, {Version: codec.NewestVersion}} {
 		require.Equal(t, plainCopies, sent(news, 5*time.Minute), "%+v", news)
 	}
-	d.hear("older", &codec.Announcement{Version: codec.OldestVersion}, start)
+	d.hear("older", newEntry("older", &codec.Announcement{Version: codec.OldestVersion}, start))
 	require.Equal(t, 10, sent(plain, 5*time.Minute))
 }

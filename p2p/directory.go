@@ -42,6 +42,7 @@ type directory struct {
 // An entry is a node's last announcement. It is immutable.
 type entry struct {
 	name     codec.PeerID
+	seq      uint64
 	addrs    []ma.Multiaddr
 	tags     []string
 	services []string
@@ -58,15 +59,14 @@ func newDirectory() *directory {
 // newEntry returns the entry for an announcement that arrives now.
 func newEntry(p peer.ID, m *codec.Announcement, now time.Time) *entry {
 	return &entry{
-		name: m.Peer, addrs: dialable(p, m.Addrs), tags: m.Tags, services: m.Services, groups: m.Groups, heard: now,
+		name: m.Peer, seq: m.Seq, addrs: dialable(p, m.Addrs), tags: m.Tags, services: m.Services, groups: m.Groups, heard: now,
 		plain: isPlain(m), older: m.Version < codec.RestrictedVersion,
 	}
 }
 
 // hear records an announcement. It reports whether the node offers or calls itself something
 // else than before.
-func (d *directory) hear(p peer.ID, m *codec.Announcement, now time.Time) (changed bool) {
-	e := newEntry(p, m, now)
+func (d *directory) hear(p peer.ID, e *entry) (changed bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	last := d.nodes[p]

@@ -35,7 +35,7 @@ func (i *inventor) say(to *Net, relay peer.ID, n int) (taken int) {
 		data, err := codec.Encode(m)
 		require.NoError(i.t, err)
 		if to.ads.validate(i.t.Context(), relay, message(author, 1, data)) == pubsub.ValidationAccept {
-			to.ads.heard(author, m)
+			to.ads.heard(author, newEntry(author, m, time.Now()))
 			taken++
 		}
 	}
