@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"crypto/ed25519"
+	"crypto/rand"
 	"fmt"
 	"strings"
 
@@ -17,16 +18,15 @@ import (
 
 // PeerIDOf returns the peer id of the node whose identity has the given seed.
 func PeerIDOf(seed []byte) (codec.PeerID, error) {
-	key, err := identity(seed)
+	_, id, err := identity(seed)
 	if err != nil {
 		return "", err
 	}
-	id, err := peer.IDFromPrivateKey(key)
-	if err != nil {
-		return "", fmt.Errorf("peer id: %w", err)
-	}
-	return codec.PeerID(id.String()), nil
+	return encodePeer(id), nil
 }
+
+// encodePeer turns libp2p's peer id into ours.
+func encodePeer(p peer.ID) codec.PeerID { return codec.PeerID(p.String()) }
 
 // decoded has the peer ids that were decoded last: each message names one.
 var decoded, _ = lru.New[codec.PeerID, peer.ID](1024) // the size is valid
@@ -44,15 +44,24 @@ func decodePeer(id codec.PeerID) (peer.ID, error) {
 	return p, nil
 }
 
-func identity(seed []byte) (crypto.PrivKey, error) {
+// identity returns the private key and the peer id that derive from a seed.
+func identity(seed []byte) (crypto.PrivKey, peer.ID, error) {
 	if len(seed) != SeedSize {
-		return nil, fmt.Errorf("the identity's seed has %d bytes, not %d", len(seed), SeedSize)
+		return nil, "", fmt.Errorf("the identity's seed has %d bytes, not %d", len(seed), SeedSize)
 	}
 	key, err := crypto.UnmarshalEd25519PrivateKey(ed25519.NewKeyFromSeed(seed))
 	if err != nil {
-		return nil, fmt.Errorf("identity: %w", err)
+		return nil, "", fmt.Errorf("identity: %w", err)
 	}
-	return key, nil
+	id, err := peer.IDFromPrivateKey(key)
+	return key, id, err
+}
+
+// randomSeed returns the seed of an identity that no node has.
+func randomSeed() []byte {
+	seed := make([]byte, SeedSize)
+	_, _ = rand.Read(seed) // it never fails
+	return seed
 }
 
 // ParseListen checks a multiaddr to listen on. The error names the part that
@@ -105,7 +114,7 @@ func ParsePeer(s string) (codec.PeerID, error) {
 	if err != nil {
 		return "", err
 	}
-	return codec.PeerID(info.ID.String()), nil
+	return encodePeer(info.ID), nil
 }
 
 func parsePeer(s string) (peer.AddrInfo, error) {

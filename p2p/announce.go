@@ -170,7 +170,7 @@ func (a *announcer) validate(_ context.Context, relay peer.ID, msg *pubsub.Messa
 	if err := codec.Decode(msg.Data, &m); err != nil {
 		return pubsub.ValidationReject
 	}
-	if m.Peer != codec.PeerID(author.String()) {
+	if m.Peer != encodePeer(author) {
 		return pubsub.ValidationReject
 	}
 	if author == a.net.id {

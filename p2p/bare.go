@@ -21,7 +21,7 @@ type Bare struct{ host host.Host }
 // nil, in a goroutine for each incoming stream. It closes the stream when serve
 // returns.
 func NewBare(seed []byte, serve func(Stream)) (*Bare, error) {
-	h, err := newHost(&Config{Key: seed, Listen: []string{"/ip4/127.0.0.1/tcp/0"}}, &blockedCounts{}, newTraffic())
+	h, err := newHost(&Config{Key: seed, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
 	if err != nil {
 		return nil, err
 	}

@@ -78,7 +78,7 @@ func (g *Group) tryBond(ctx context.Context, p peer.ID, key *derivedKey) error {
 
 // askBond is the dialer's side.
 func (g *Group) askBond(s network.Stream, p peer.ID, key *derivedKey) error {
-	x := exchange{group: g.id, dialer: g.net.self, listener: codec.PeerID(p.String()), dialerNonce: g.nonce(p)}
+	x := exchange{group: g.id, dialer: g.net.self, listener: encodePeer(p), dialerNonce: g.nonce(p)}
 	if err := sendTo(s, &codec.Hello{Group: g.id, Nonce: x.dialerNonce}); err != nil {
 		return err
 	}
@@ -189,7 +189,7 @@ func (n *Net) serveBond(s network.Stream) network.StreamErrorCode {
 // proof it closes the connection without an answer.
 func (g *Group) answerBond(s network.Stream, p peer.ID, hello codec.Hello) (network.StreamErrorCode, error) {
 	h := &handshake{stream: s, keys: *g.keys.Load(), exchange: exchange{
-		group: g.id, dialer: codec.PeerID(p.String()), listener: g.net.self,
+		group: g.id, dialer: encodePeer(p), listener: g.net.self,
 		dialerNonce: hello.Nonce, listenerNonce: g.nonce(p),
 	}}
 	if err := sendTo(s, &codec.Hello{Group: g.id, Nonce: h.listenerNonce}); err != nil {

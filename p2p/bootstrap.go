@@ -1,7 +1,6 @@
 package p2p
 
 import (
-	"crypto/rand"
 	"fmt"
 	"slices"
 	"sync"
@@ -75,13 +74,7 @@ func (b *bootstrap) record(i int, id peer.ID) (gone peer.ID) {
 
 // searchPeers finds out who answers at the addresses without a peer id, until the node closes.
 func (n *Net) searchPeers() error {
-	seed := make([]byte, SeedSize)
-	_, _ = rand.Read(seed) // it never fails
-	key, err := identity(seed)
-	if err != nil {
-		return err
-	}
-	nobody, err := peer.IDFromPrivateKey(key) // the answer names the id that is there instead
+	_, nobody, err := identity(randomSeed()) // the answer names the id that is there instead
 	if err != nil {
 		return err
 	}
@@ -171,7 +164,7 @@ func (g *Group) Configured() (out []ConfiguredPeer) {
 	for _, a := range list {
 		c := ConfiguredPeer{Addr: a.addr.String(), Self: a.id == g.net.id}
 		if a.id != "" {
-			c.Peer = codec.PeerID(a.id.String())
+			c.Peer = encodePeer(a.id)
 		}
 		if l := g.links[a.id]; l != nil {
 			c.Bonded = l.bonded()

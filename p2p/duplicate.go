@@ -159,7 +159,7 @@ func (g *Group) askWho(ctx context.Context, c network.Conn) (process, error) {
 // closes the connection after the process had time to read the reason.
 func (g *Group) refuseDuplicate(p peer.ID, c network.Conn, at []string) *DuplicateError {
 	g.net.lines.foreign.Store(c.ID(), true)
-	e := &DuplicateError{Peer: codec.PeerID(p.String()), At: at[0], Other: c.RemoteMultiaddr().String()}
+	e := &DuplicateError{Peer: encodePeer(p), At: at[0], Other: c.RemoteMultiaddr().String()}
 	g.refuse(p, e)
 	g.wg.Go(func() {
 		g.pause(g.net.wait.cut, nil, nil)

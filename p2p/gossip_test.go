@@ -137,9 +137,7 @@ func message(author peer.ID, seq byte, data []byte) *pubsub.Message {
 
 func idOf(t *testing.T, b byte) peer.ID {
 	t.Helper()
-	key, err := identity(seed(b))
-	require.NoError(t, err)
-	p, err := peer.IDFromPrivateKey(key)
+	_, p, err := identity(seed(b))
 	require.NoError(t, err)
 	return p
 }

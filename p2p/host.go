@@ -18,9 +18,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
-	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/core/sec"
 	"github.com/libp2p/go-libp2p/core/transport"
@@ -67,11 +65,13 @@ const (
 	memoryPeer = 512 << 20
 )
 
-// node is a libp2p host and the sockets of its QUIC transport.
+// node is a libp2p host with its counts, and the sockets of its QUIC transport.
 type node struct {
 	*basichost.BasicHost
-	quic   *quicreuse.ConnManager // nil in a private network
-	closed atomic.Bool            // no more sockets are opened
+	blocked *blockedCounts
+	traffic *traffic
+	quic    *quicreuse.ConnManager // nil in a private network
+	closed  atomic.Bool            // no more sockets are opened
 }
 
 // Close ends the host.
@@ -86,8 +86,8 @@ func (n *node) Close() error {
 
 // newHost makes the libp2p host from cfg, and listens. It combines the parts that are
 // used: libp2p.New would link WebRTC, WebTransport and WebSocket, too.
-func newHost(cfg *Config, blocked *blockedCounts, t *traffic) (host.Host, error) {
-	h, err := assemble(cfg, blocked, t)
+func newHost(cfg *Config) (*node, error) {
+	h, err := assemble(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("libp2p: %w", err)
 	}
@@ -109,17 +109,14 @@ func newHost(cfg *Config, blocked *blockedCounts, t *traffic) (host.Host, error)
 }
 
 // assemble makes a host that does not listen yet.
-func assemble(cfg *Config, blocked *blockedCounts, t *traffic) (*node, error) {
-	key, err := identity(cfg.Key)
+func assemble(cfg *Config) (*node, error) {
+	key, id, err := identity(cfg.Key)
 	if err != nil {
 		return nil, err
 	}
-	id, err := peer.IDFromPrivateKey(key)
-	if err != nil {
-		return nil, err
-	}
+	n := &node{blocked: &blockedCounts{}, traffic: newTraffic()}
 	most := openfiles.Mine().Peers
-	limits, err := newLimits(most, blocked)
+	limits, err := newLimits(most, n.blocked)
 	if err != nil {
 		return nil, fmt.Errorf("resource limits: %w", err)
 	}
@@ -136,7 +133,7 @@ func assemble(cfg *Config, blocked *blockedCounts, t *traffic) (*node, error) {
 		return nil, err
 	}
 	bus := eventbus.NewBus()
-	opts := []swarm.Option{swarm.WithResourceManager(limits), swarm.WithDialRanker(rankDials), swarm.WithMetrics(t)}
+	opts := []swarm.Option{swarm.WithResourceManager(limits), swarm.WithDialRanker(rankDials), swarm.WithMetrics(n.traffic)}
 	if cfg.Metrics != nil {
 		bus = eventbus.NewBus(eventbus.WithMetricsTracer(eventbus.NewMetricsTracer(eventbus.WithRegisterer(cfg.Metrics))))
 		opts = append(opts, swarm.WithMetricsTracer(swarm.NewMetricsTracer(swarm.WithRegisterer(cfg.Metrics))))
@@ -145,7 +142,6 @@ func assemble(cfg *Config, blocked *blockedCounts, t *traffic) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &node{}
 	if n.BasicHost, err = basichost.NewHost(network, &basichost.HostOpts{
 		EventBus: bus, ConnManager: conns, UserAgent: Agent(), EnableMetrics: cfg.Metrics != nil, PrometheusRegisterer: cfg.Metrics,
 	}); err != nil {

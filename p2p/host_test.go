@@ -54,7 +54,7 @@ func TestBadAddresses(t *testing.T) {
 // A dial that ends after the host opens no socket, which would stay open for ever.
 func TestDialAfterClose(t *testing.T) {
 	cfg := config(1)
-	h, err := assemble(&cfg, &blockedCounts{}, newTraffic())
+	h, err := assemble(&cfg)
 	require.NoError(t, err)
 	require.NoError(t, h.Close())
 	_, err = h.quic.TransportForDial("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9})

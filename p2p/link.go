@@ -78,7 +78,7 @@ func (g *Group) link(p peer.ID) *link {
 	l := g.links[p]
 	if l == nil {
 		l = &link{
-			peer: p, name: codec.PeerID(p.String()),
+			peer: p, name: encodePeer(p),
 			poke: make(chan struct{}, 1), changed: make(chan struct{}),
 			serving: map[protocol.ID]*stream{},
 		}
@@ -146,7 +146,7 @@ func (g *Group) heardCount() int {
 // It reports false if the connection or the group has closed already.
 func (g *Group) establish(p peer.ID, nonce codec.Hash, proof codec.Proof, key codec.Hash) bool {
 	theirs, log := incarnation(nonce[:16]), proof.Log
-	right, _ := g.rightOf(codec.PeerID(p.String()))
+	right, _ := g.rightOf(encodePeer(p))
 	g.mu.Lock()
 	if g.closed || g.keyOf(key) == nil { // SetKeys may have replaced it meanwhile
 		g.mu.Unlock()

@@ -266,7 +266,7 @@ func (m *Mesh) peer(p peer.ID, e *entry) (out mesh.Peer) {
 	case p == m.net.id:
 		out = mesh.Peer{ID: m.net.self, Tags: m.net.Tags()}
 	case e == nil:
-		out = mesh.Peer{ID: codec.PeerID(p.String()), RTT: m.net.alive.roundTrip(p), Silent: m.net.alive.silent(p)}
+		out = mesh.Peer{ID: encodePeer(p), RTT: m.net.alive.roundTrip(p), Silent: m.net.alive.silent(p)}
 	default:
 		out = mesh.Peer{ID: e.name, Tags: e.tags, RTT: m.net.alive.roundTrip(p), Silent: m.net.alive.silent(p)}
 	}

@@ -2,7 +2,6 @@ package p2p
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -73,7 +72,7 @@ type Net struct {
 	reports  reports
 	bridges  bridges
 	lines    lines
-	stranger func() (host.Host, error) // makes a host with a new identity, which does not listen
+	stranger func() (*node, error) // makes a host with a new identity, which does not listen
 
 	opening sync.Mutex // held while a group opens or leaves
 
@@ -109,25 +108,23 @@ func New(ctx context.Context, cfg Config) (*Net, error) {
 		cfg.Logger = slog.Default()
 	}
 	captureLogs(cfg.Logger)
-	blocked, traffic := &blockedCounts{}, newTraffic()
-	h, err := newHost(&cfg, blocked, traffic)
+	base, err := newHost(&cfg)
 	if err != nil {
 		return nil, err
 	}
+	var h host.Host = base
 	if cfg.Over != nil {
 		h = cfg.Over(h)
 	}
 	n := &Net{
-		host: h, id: h.ID(), self: codec.PeerID(h.ID().String()), network: codec.NetworkIDOf(cfg.Network),
+		host: h, id: h.ID(), self: encodePeer(h.ID()), network: codec.NetworkIDOf(cfg.Network),
 		log: cfg.Logger.With("subsystem", "p2p"), plain: cfg.Logger,
-		bootstrap: bootstrap, announce: announce, blocked: blocked, traffic: traffic, alive: newLiveness(), wait: usualDeadlines,
+		bootstrap: bootstrap, announce: announce, blocked: base.blocked, traffic: base.traffic, alive: newLiveness(), wait: usualDeadlines,
 		strange: newGate(32, 2), known: newGate(256, 4), dials: make(chan struct{}, strangeDials),
 		groups: map[codec.GroupID]*Group{}, tags: cfg.Tags,
 		nodes: newDirectory(), meshIn: newGate(meshInAll, meshOfPeer), meshStrange: newGate(meshInAll, meshOfPeer), meshOut: newGate(meshInAll, meshOfPeer), meshWake: make(chan struct{}, 1),
-		stranger: func() (host.Host, error) {
-			c := Config{Key: make([]byte, SeedSize), NetworkKey: cfg.NetworkKey, QUIC: cfg.QUIC}
-			_, _ = rand.Read(c.Key) // it never fails
-			return newHost(&c, &blockedCounts{}, newTraffic())
+		stranger: func() (*node, error) {
+			return newHost(&Config{Key: randomSeed(), NetworkKey: cfg.NetworkKey, QUIC: cfg.QUIC})
 		},
 	}
 	n.mesh = newMesh(n, nil)

@@ -36,7 +36,7 @@ func (n *Net) peer(p peer.ID) (info status.PeerStatus, ok bool) {
 	}
 	c := oldest(conns)
 	info = status.PeerStatus{
-		Peer: codec.PeerID(p.String()), Addr: c.RemoteMultiaddr().String(), Transport: transportOf(c.RemoteMultiaddr()),
+		Peer: encodePeer(p), Addr: c.RemoteMultiaddr().String(), Transport: transportOf(c.RemoteMultiaddr()),
 		Direction: strings.ToLower(c.Stat().Direction.String()), RTT: n.alive.roundTrip(p), Since: c.Stat().Opened,
 	}
 	for _, c := range conns {

@@ -58,7 +58,7 @@ func (g *Group) Broadcast(req codec.AvailabilityRequest) error {
 // that is sealed with our key but invalid, because its author is a broken member.
 func (t *groupTopic) validate(_ context.Context, _ peer.ID, msg *pubsub.Message) pubsub.ValidationResult {
 	author := msg.GetFrom()
-	name := codec.PeerID(author.String())
+	name := encodePeer(author)
 	plain, err := t.group.openSealed(msg.Data, gossipBound(t.group.id, name))
 	if err != nil {
 		return pubsub.ValidationIgnore

@@ -180,7 +180,7 @@ func failureAt(at ma.Multiaddr, err error) attemptFailure {
 	)
 	switch {
 	case errors.As(err, &other):
-		f.cause, f.about = causeOtherNode, codec.PeerID(other.Actual.String()).Short()
+		f.cause, f.about = causeOtherNode, encodePeer(other.Actual).Short()
 	case errors.Is(err, swarm.ErrDialToSelf):
 		f.cause = causeSelf
 	case errno.Refused(err):
@@ -269,7 +269,7 @@ func (g *Group) refuse(p peer.ID, err error) {
 		if len(g.refused) >= maxRefused {
 			g.forgetRefusalLocked()
 		}
-		r = &refusal{Refusal: Refusal{Peer: codec.PeerID(p.String())}, waits: refusedBackoff()}
+		r = &refusal{Refusal: Refusal{Peer: encodePeer(p)}, waits: refusedBackoff()}
 		g.refused[p] = r
 	}
 	now := time.Now()

@@ -143,7 +143,7 @@ func wireBlocks(t *testing.T, n int) (blocks [][]byte, tree *codec.Tree) {
 
 // peerOf returns the peer id of the seed that repeats byte b.
 func peerOf(t *testing.T, b byte) codec.PeerID {
-	key, err := identity(bytes.Repeat([]byte{b}, SeedSize))
+	key, _, err := identity(bytes.Repeat([]byte{b}, SeedSize))
 	require.NoError(t, err)
 	id, err := peer.IDFromPrivateKey(key)
 	require.NoError(t, err)
