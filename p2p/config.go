@@ -148,13 +148,13 @@ func (c *Config) validate() error {
 	return nil
 }
 
-func (c *GroupConfig) validate() error {
+// validate checks the configuration, and returns its keys.
+func (c *GroupConfig) validate() ([]*derivedKey, error) {
 	switch {
 	case c.Name == "":
-		return errors.New("the group has no name")
+		return nil, errors.New("the group has no name")
 	case c.Log == nil || c.Role == nil || c.Handler == nil:
-		return errors.New("a group needs Log, Role and Handler")
+		return nil, errors.New("a group needs Log, Role and Handler")
 	}
-	_, err := newDerivedKeys(slices.Concat([][]byte{c.Key}, c.MoreKeys))
-	return err
+	return newDerivedKeys(slices.Concat([][]byte{c.Key}, c.MoreKeys))
 }

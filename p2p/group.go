@@ -63,16 +63,17 @@ const closeWait = 10 * time.Second
 // OpenGroup opens a group: the node announces it, makes bonds with peers that prove
 // the key, and serves them. The Handler may be called before OpenGroup returns.
 func (n *Net) OpenGroup(cfg GroupConfig) (*Group, error) {
-	if err := cfg.validate(); err != nil {
-		return nil, err
-	}
 	return n.openGroup(cfg, versions{oldest: codec.OldestVersion, newest: codec.NewestVersion})
 }
 
 func (n *Net) openGroup(cfg GroupConfig, speaks versions) (*Group, error) {
+	keys, err := cfg.validate()
+	if err != nil {
+		return nil, err
+	}
 	n.opening.Lock()
 	defer n.opening.Unlock()
-	g := newGroup(n, cfg, speaks)
+	g := newGroup(n, cfg, keys, speaks)
 	n.mu.Lock()
 	closed, open := n.closed, n.groups[g.id] != nil
 	n.mu.Unlock()
@@ -100,16 +101,12 @@ func (n *Net) openGroup(cfg GroupConfig, speaks versions) (*Group, error) {
 	return g, nil
 }
 
-func newGroup(n *Net, cfg GroupConfig, speaks versions) *Group {
+func newGroup(n *Net, cfg GroupConfig, keys []*derivedKey, speaks versions) *Group {
 	id := codec.GroupIDOf(n.network, cfg.Name)
 	g := &Group{
 		net: n, cfg: cfg, id: id, speaks: speaks, since: time.Now(),
 		reports: rate.NewLimiter(1, 64), calls: newGate(callsInAll, callsOfPeer), strange: newGate(strangeCallsInAll, strangeCalls),
 		links: map[peer.ID]*link{}, refused: map[peer.ID]*refusal{},
-	}
-	keys, err := newDerivedKeys(slices.Concat([][]byte{cfg.Key}, cfg.MoreKeys))
-	if err != nil {
-		panic(err) // validate has checked them
 	}
 	g.keys.Store(&keys)
 	_, _ = rand.Read(g.opened[:]) // it never fails

@@ -23,7 +23,7 @@ type derivedKey struct {
 const keyLabel = "logmesh/1/key id"
 
 func newDerivedKey(key []byte) *derivedKey {
-	return &derivedKey{id: derive(key, keyLabel), proof: derive(key, bondLabel), gossip: newSeal(key, gossipLabel), bond: newSeal(key, sealLabel)}
+	return &derivedKey{id: KeyID(key), proof: derive(key, bondLabel), gossip: newSeal(key, gossipLabel), bond: newSeal(key, sealLabel)}
 }
 
 // KeyID returns the id of a group key, as Keys lists it.
@@ -58,7 +58,7 @@ func (g *Group) SetKeys(keys ...[]byte) error {
 	}
 	g.mu.Lock()
 	for _, l := range g.links {
-		if l.bond != nil && g.keyOf(l.bond.key) == nil {
+		if l.bond != nil && !g.accepts(l.key) {
 			g.endLocked(l)
 		}
 	}
@@ -75,14 +75,8 @@ func (g *Group) Keys() (ids []codec.Hash) {
 	return ids
 }
 
-func (g *Group) keyOf(id codec.Hash) *derivedKey {
-	for _, k := range *g.keys.Load() {
-		if k.id == id {
-			return k
-		}
-	}
-	return nil
-}
+// accepts reports whether the node accepts the key with an id.
+func (g *Group) accepts(id codec.Hash) bool { return slices.Contains(g.Keys(), id) }
 
 // keysFor returns the keys in the order in which to try them with a peer: the one of the last bond is first.
 func (g *Group) keysFor(p peer.ID) []*derivedKey {

@@ -52,14 +52,13 @@ type link struct {
 }
 
 // bond is the proof that a peer knows the group key. It is immutable except for
-// log and key, which Group.mu guards.
+// log, which Group.mu guards.
 type bond struct {
 	peer     peer.ID
 	name     codec.PeerID
 	theirs   incarnation
 	version  uint64 // of the protocol
 	log      codec.LogID
-	key      codec.Hash      // id of the group key
 	notified chan struct{}   // closed when Handler.Bonded has returned
 	ctx      context.Context // ends with the bond
 	cancel   context.CancelFunc
@@ -148,14 +147,14 @@ func (g *Group) establish(p peer.ID, nonce codec.Hash, proof codec.Proof, key co
 	theirs, log := incarnation(nonce[:16]), proof.Log
 	right, _ := g.rightOf(encodePeer(p))
 	g.mu.Lock()
-	if g.closed || g.keyOf(key) == nil { // SetKeys may have replaced it meanwhile
+	if g.closed || !g.accepts(key) { // SetKeys may have replaced it meanwhile
 		g.mu.Unlock()
 		return false
 	}
 	l := g.link(p)
 	delete(g.refused, p)
 	if l.bond != nil && l.bond.theirs == theirs {
-		l.bond.log, l.bond.key, l.key = log, key, key
+		l.bond.log, l.key = log, key
 		g.mu.Unlock()
 		return true
 	}
@@ -168,7 +167,7 @@ func (g *Group) establish(p peer.ID, nonce codec.Hash, proof codec.Proof, key co
 	}
 	b := &bond{
 		peer: p, name: l.name, theirs: theirs, version: min(proof.Version, g.speaks.newest),
-		log: log, key: key, notified: make(chan struct{}),
+		log: log, notified: make(chan struct{}),
 	}
 	b.ctx, b.cancel = context.WithCancel(g.ctx)
 	g.net.bonds.made.Add(1)

@@ -45,7 +45,10 @@ func TestVersionTooOld(t *testing.T) {
 // bondServer answers attempts to bond. It passes the dialer's Proof to answer if the group key opens it.
 func bondServer(t *testing.T, key []byte, answer func(h *handshake, x codec.Proof) codec.Message) (*Net, <-chan codec.Proof) {
 	n, told := startNet(t, config(9)), make(chan codec.Proof, 16)
-	g := newGroup(n, groupConfig(newRecorder()), versions{1, 2})
+	cfg := groupConfig(newRecorder())
+	keys, err := cfg.validate()
+	require.NoError(t, err)
+	g := newGroup(n, cfg, keys, versions{1, 2})
 	t.Cleanup(g.cancel)
 	n.host.SetStreamHandler(protoBond, func(s network.Stream) {
 		defer s.Close()
