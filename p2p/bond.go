@@ -56,12 +56,11 @@ func (g *Group) tryBond(ctx context.Context, p peer.ID, key *derivedKey) error {
 	defer context.AfterFunc(ctx, func() { _ = s.ResetWithError(codeClosed) })()
 	_ = s.SetDeadline(time.Now().Add(g.net.wait.bond))
 	err = explain(g.askBond(s, p, key))
-	var duplicate *DuplicateError
-	switch {
+	switch duplicate, isDuplicate := errors.AsType[*DuplicateError](err); {
 	case err == nil:
 		_ = s.Close() // fails if the peer has closed its side already
 		return nil
-	case errors.As(err, &duplicate):
+	case isDuplicate:
 		_ = s.Close()
 		if duplicate.Other == "" {
 			g.areDuplicate(p, duplicate)
@@ -143,8 +142,8 @@ func refusedBy(m *codec.Refuse, ours codec.Proof) error {
 
 // isRefusal reports whether one side refused the other for good.
 func isRefusal(err error) bool {
-	var refused *RefusedError
-	return errors.Is(err, ErrWrongKey) || errors.As(err, &refused)
+	_, refused := errors.AsType[*RefusedError](err)
+	return refused || errors.Is(err, ErrWrongKey)
 }
 
 // bondFailed records a refusal. The backoff handles other failures.

@@ -96,9 +96,7 @@ func (n *Net) searchPeer(i int, addr ma.Multiaddr, nobody peer.ID) {
 				n.foundPeer(id, n.bootstrap.record(i, id))
 			}
 		}
-		select {
-		case <-time.After(waits.wait()):
-		case <-n.ctx.Done():
+		if !sleep(n.ctx, waits.wait()) {
 			return
 		}
 	}

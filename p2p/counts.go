@@ -74,12 +74,10 @@ type bondCounts struct {
 
 // refusedField returns the reason of a refused bond: one of four words.
 func refusedField(err error) string {
-	var refused *RefusedError
-	var duplicate *DuplicateError
-	switch {
-	case errors.As(err, &refused):
+	if refused, ok := errors.AsType[*RefusedError](err); ok {
 		return refused.Field
-	case errors.As(err, &duplicate):
+	}
+	if _, ok := errors.AsType[*DuplicateError](err); ok {
 		return "identity"
 	}
 	return "key"

@@ -257,14 +257,8 @@ func (n *Net) connectPeers() {
 			next[p] = time.Now().Add(waits[p].wait())
 		})
 	}
-	tick := time.NewTicker(checkEvery)
-	defer tick.Stop()
-	for i := 0; ; i++ {
-		select {
-		case <-tick.C:
-		case <-n.ctx.Done():
-			return
-		}
+	round := 0
+	for range ticks(n.ctx, checkEvery) {
 		if len(n.open()) == 0 {
 			for p := range n.bootstrap.peers(n.id) {
 				if !n.connected(p) {
@@ -275,7 +269,7 @@ func (n *Net) connectPeers() {
 		for _, p := range n.nodes.allLost() {
 			dial(p)
 		}
-		if i%3 == 0 && n.acquaints() && len(n.dials) < strangeDials/2 {
+		if round%3 == 0 && n.acquaints() && len(n.dials) < strangeDials/2 {
 			for p := range n.nodes.all() { // in random order
 				if !n.connected(p) {
 					dial(p)
@@ -283,5 +277,6 @@ func (n *Net) connectPeers() {
 				}
 			}
 		}
+		round++
 	}
 }

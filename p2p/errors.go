@@ -81,12 +81,10 @@ var codeErrors = map[network.StreamErrorCode]error{
 // remoteCode returns the code with which the other side reset the stream or its
 // connection, or 0.
 func remoteCode(err error) network.StreamErrorCode {
-	var stream *network.StreamError
-	if errors.As(err, &stream) && stream.Remote {
+	if stream, ok := errors.AsType[*network.StreamError](err); ok && stream.Remote {
 		return stream.ErrorCode
 	}
-	var conn *network.ConnError
-	if errors.As(err, &conn) && conn.Remote {
+	if conn, ok := errors.AsType[*network.ConnError](err); ok && conn.Remote {
 		return network.StreamErrorCode(conn.ErrorCode)
 	}
 	return 0

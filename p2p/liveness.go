@@ -191,14 +191,8 @@ func (l *liveness) due(p peer.ID, rest int) bool {
 
 // watchPeers checks and pings the connected peers until the node closes.
 func (n *Net) watchPeers() {
-	tick := time.NewTicker(checkEvery)
-	defer tick.Stop()
-	for last := time.Now(); ; {
-		select {
-		case <-tick.C:
-		case <-n.ctx.Done():
-			return
-		}
+	last := time.Now()
+	for range ticks(n.ctx, checkEvery) {
 		now := time.Now()
 		passed := now.Sub(last)
 		late := passed > 2*checkEvery // this process was slow, and answers may still wait to be read

@@ -326,10 +326,7 @@ func (n *Net) watchMesh() {
 		for _, g := range n.open() {
 			g.mesh.refresh(now)
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-n.ctx.Done():
-		}
+		sleep(n.ctx, 50*time.Millisecond)
 	}
 }
 

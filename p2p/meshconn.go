@@ -118,11 +118,7 @@ func (c *dialedConn) Write(b []byte) (int, error) {
 // Read returns an error that wraps mesh.ErrRefused if the peer has not accepted the connection.
 func (c *dialedConn) Read(b []byte) (int, error) {
 	n, err := c.Stream.Read(b)
-	if err != nil {
-		var reset *network.StreamError
-		if !errors.As(err, &reset) || !reset.Remote {
-			return n, err
-		}
+	if reset, ok := errors.AsType[*network.StreamError](err); ok && reset.Remote {
 		switch code := reset.ErrorCode; code {
 		case codeNoGroup, codeNotBonded, codeBusy, codeClosed, codeNoRight:
 			err = fmt.Errorf("%w: %w", mesh.ErrRefused, codeErrors[code])

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"maps"
 	"slices"
@@ -185,24 +186,17 @@ const tendEvery = 3 * checkEvery
 
 // maintain measures the traffic and drops outdated state, each second.
 func (n *Net) maintain() {
-	tick := time.NewTicker(tendEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case now := <-tick.C:
-			n.traffic.sample(now, n.connected)
-			n.ads.forget(now)
-			if n.nodes.forget(now, n.connected) {
-				n.wakeMesh()
-			}
-			for _, g := range n.open() {
-				g.forgetRefusals(now)
-				g.guide(now)
-				g.locate(now)
-				g.findNeighbour()
-			}
-		case <-n.ctx.Done():
-			return
+	for now := range ticks(n.ctx, tendEvery) {
+		n.traffic.sample(now, n.connected)
+		n.ads.forget(now)
+		if n.nodes.forget(now, n.connected) {
+			n.wakeMesh()
+		}
+		for _, g := range n.open() {
+			g.forgetRefusals(now)
+			g.guide(now)
+			g.locate(now)
+			g.findNeighbour()
 		}
 	}
 }
@@ -342,6 +336,32 @@ func (n *Net) cut(p peer.ID, code network.StreamErrorCode) {
 	}
 	for _, c := range n.host.Network().ConnsToPeer(p) {
 		_ = c.CloseWithError(network.ConnErrorCode(code))
+	}
+}
+
+// ticks yields the ticks of a ticker until ctx ends.
+func ticks(ctx context.Context, every time.Duration) iter.Seq[time.Time] {
+	return func(yield func(time.Time) bool) {
+		for tick := time.Tick(every); ; {
+			select {
+			case now := <-tick:
+				if !yield(now) {
+					return
+				}
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+}
+
+// sleep waits for d. It reports false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 

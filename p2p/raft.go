@@ -2,7 +2,6 @@ package p2p
 
 import (
 	"math/rand/v2"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 
@@ -68,9 +67,7 @@ func (s *sender) run() {
 		}
 		s.group.net.log.Debug("raft stream failed", "peer", s.bond.name, "err", err)
 		s.close()
-		select {
-		case <-time.After(waits.wait()):
-		case <-s.bond.ctx.Done():
+		if !sleep(s.bond.ctx, waits.wait()) {
 			return
 		}
 	}

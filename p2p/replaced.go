@@ -115,7 +115,7 @@ func (n *Net) whoAnswers(ctx context.Context, addr ma.Multiaddr, expected peer.I
 			_ = conn.Close()
 			return expected
 		}
-		if other := (sec.ErrPeerIDMismatch{}); errors.As(err, &other) {
+		if other, ok := errors.AsType[sec.ErrPeerIDMismatch](err); ok {
 			return other.Actual
 		}
 	}

@@ -274,8 +274,7 @@ func (g *Group) refuse(p peer.ID, err error) {
 	}
 	now := time.Now()
 	r.Err, r.At = fmt.Errorf("peer %s: %w", p, err), now
-	var duplicate *DuplicateError
-	passes := errors.As(err, &duplicate) // it ends when one of the two processes stops
+	duplicate, passes := errors.AsType[*DuplicateError](err) // it ends when one of the two processes stops
 	if !passes && now.After(r.until) {
 		r.until = now.Add(r.waits.wait())
 	}
