@@ -133,14 +133,7 @@ func (n *Net) keepAddrs(id peer.ID, addrs []ma.Multiaddr) {
 
 // HearsLog reports whether a bonded peer has a log of the group.
 func (g *Group) HearsLog() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, l := range g.links {
-		if l.bond != nil && !l.bond.log.IsZero() {
-			return true
-		}
-	}
-	return false
+	return g.anyLink(func(l *link) bool { return l.bond != nil && !l.bond.log.IsZero() })
 }
 
 // ConfiguredPeer is what a group knows about an address in Config.Peers.
@@ -157,15 +150,10 @@ func (g *Group) Configured() (out []ConfiguredPeer) {
 	b.mu.Lock()
 	list := slices.Clone(b.list)
 	b.mu.Unlock()
-	g.mu.Lock()
-	defer g.mu.Unlock()
 	for _, a := range list {
-		c := ConfiguredPeer{Addr: a.addr.String(), Self: a.id == g.net.id}
+		c := ConfiguredPeer{Addr: a.addr.String(), Self: a.id == g.net.id, Bonded: g.linked(a.id, (*link).bonded)}
 		if a.id != "" {
 			c.Peer = encodePeer(a.id)
-		}
-		if l := g.links[a.id]; l != nil {
-			c.Bonded = l.bonded()
 		}
 		out = append(out, c)
 	}

@@ -23,7 +23,7 @@ func TestFormats(t *testing.T) {
 
 	gossip := derive(groupKey(1), gossipLabel)
 	require.Equal(t, "35b4ca07bf50322f0212130582eee56c7830c083fb7e1a312cf1b7227cb0ddb7", hex.EncodeToString(gossip[:]))
-	sealed := newSeal(groupKey(1), gossipLabel).close([]byte("hello"), gossipBound(logID(1), "author"))
+	sealed := newSeal(groupKey(1), gossipLabel).close([]byte("hello"), boundTo(gossipLabel, logID(1), "author"))
 	aead, err := chacha20poly1305.NewX(gossip[:])
 	require.NoError(t, err)
 	id := logID(1)

@@ -37,7 +37,6 @@ const (
 // nodes, work at once. The node sends its own messages to every connected peer of
 // the topic (flood publish), and each heartbeat repairs the mesh.
 type gossip struct {
-	self   peer.ID
 	pubsub *pubsub.PubSub
 	filter *filter
 	tracer *gossipTracer
@@ -69,7 +68,7 @@ func newGossip(n *Net) (*gossip, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &gossip{self: n.id, pubsub: ps, filter: f, tracer: tracer}, nil
+	return &gossip{pubsub: ps, filter: f, tracer: tracer}, nil
 }
 
 // scores lowers the score of a peer only for broken or hostile behaviour:
@@ -148,8 +147,8 @@ func (t *topic) close() error {
 	return err
 }
 
-// serve passes each accepted message of another node to heard, and each peer that joins
-// the topic to joined, until ctx ends.
+// serve passes each accepted message to heard, and each peer that joins the topic to joined,
+// until ctx ends. The node's own messages have no ValidatorData.
 func (t *topic) serve(ctx context.Context, wg *sync.WaitGroup, heard func(*pubsub.Message), joined func(peer.ID)) {
 	wg.Go(func() {
 		for {
@@ -157,9 +156,7 @@ func (t *topic) serve(ctx context.Context, wg *sync.WaitGroup, heard func(*pubsu
 			if err != nil {
 				return
 			}
-			if msg.GetFrom() != t.gossip.self {
-				heard(msg)
-			}
+			heard(msg)
 		}
 	})
 	wg.Go(func() {

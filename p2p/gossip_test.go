@@ -54,7 +54,7 @@ func TestGroupOpenedLater(t *testing.T) {
 }
 
 func TestSeal(t *testing.T) {
-	s, bound := newSeal(groupKey(1), gossipLabel), gossipBound(logID(1), "author")
+	s, bound := newSeal(groupKey(1), gossipLabel), boundTo(gossipLabel, logID(1), "author")
 	sealed := s.close([]byte("hello"), bound)
 	plain, err := s.open(sealed, bound)
 	require.NoError(t, err)
@@ -63,8 +63,8 @@ func TestSeal(t *testing.T) {
 	for name, open := range map[string]func() ([]byte, error){
 		"key":       func() ([]byte, error) { return newSeal(groupKey(2), gossipLabel).open(sealed, bound) },
 		"purpose":   func() ([]byte, error) { return newSeal(groupKey(1), bondLabel).open(sealed, bound) },
-		"group":     func() ([]byte, error) { return s.open(sealed, gossipBound(logID(2), "author")) },
-		"author":    func() ([]byte, error) { return s.open(sealed, gossipBound(logID(1), "other")) },
+		"group":     func() ([]byte, error) { return s.open(sealed, boundTo(gossipLabel, logID(2), "author")) },
+		"author":    func() ([]byte, error) { return s.open(sealed, boundTo(gossipLabel, logID(1), "other")) },
 		"cut":       func() ([]byte, error) { return s.open(sealed[:20], bound) },
 		"cut later": func() ([]byte, error) { return s.open(sealed[:len(sealed)-1], bound) },
 		"empty":     func() ([]byte, error) { return s.open(nil, bound) },
@@ -80,7 +80,7 @@ func TestRequestValidator(t *testing.T) {
 	a := start(t, 1, nil)
 	author := idOf(t, 2)
 	name := codec.PeerID(author.String())
-	s, bound := newSeal(groupKey(1), gossipLabel), gossipBound(a.group.id, name)
+	s, bound := newSeal(groupKey(1), gossipLabel), boundTo(gossipLabel, a.group.id, name)
 	request := func(change func(*codec.AvailabilityRequest)) []byte {
 		m := codec.AvailabilityRequest{Group: a.group.id, Requester: name}
 		if change != nil {
@@ -99,7 +99,7 @@ func TestRequestValidator(t *testing.T) {
 	require.Equal(t, pubsub.ValidationIgnore, check(4, good), "older")
 	require.Equal(t, pubsub.ValidationAccept, check(6, good), "repeated")
 	require.Equal(t, pubsub.ValidationIgnore, check(7, newSeal(groupKey(2), gossipLabel).close(request(nil), bound)), "another key")
-	require.Equal(t, pubsub.ValidationIgnore, check(7, s.close(request(nil), gossipBound(a.group.id, "other"))), "another author's seal")
+	require.Equal(t, pubsub.ValidationIgnore, check(7, s.close(request(nil), boundTo(gossipLabel, a.group.id, "other"))), "another author's seal")
 	require.Equal(t, pubsub.ValidationReject, check(7, s.close([]byte{1, 2, 3}, bound)), "no message")
 	require.Equal(t, pubsub.ValidationReject, check(7, s.close(request(func(m *codec.AvailabilityRequest) { m.Requester = "other" }), bound)), "another requester")
 	require.Equal(t, pubsub.ValidationReject, check(7, s.close(request(func(m *codec.AvailabilityRequest) { m.Group = logID(9) }), bound)), "another group")

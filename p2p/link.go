@@ -264,6 +264,18 @@ func (g *Group) linked(p peer.ID, has func(*link) bool) bool {
 	return l != nil && has(l)
 }
 
+// anyLink reports whether any link has a property.
+func (g *Group) anyLink(has func(*link) bool) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, l := range g.links {
+		if has(l) {
+			return true
+		}
+	}
+	return false
+}
+
 func (l *link) bonded() bool { return l.bond != nil }
 
 // entitled reports whether the peer has a bond and a right.

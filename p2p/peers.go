@@ -34,7 +34,7 @@ func (n *Net) peer(p peer.ID) (info status.PeerStatus, ok bool) {
 	if len(conns) == 0 {
 		return info, false // it has disconnected meanwhile
 	}
-	c := oldest(conns)
+	c := slices.MinFunc(conns, func(a, b network.Conn) int { return a.Stat().Opened.Compare(b.Stat().Opened) })
 	info = status.PeerStatus{
 		Peer: encodePeer(p), Addr: c.RemoteMultiaddr().String(), Transport: transportOf(c.RemoteMultiaddr()),
 		Direction: strings.ToLower(c.Stat().Direction.String()), RTT: n.alive.roundTrip(p), Since: c.Stat().Opened,
@@ -62,10 +62,6 @@ func (n *Net) RTT(name codec.PeerID) time.Duration {
 		return 0
 	}
 	return n.alive.roundTrip(p)
-}
-
-func oldest(conns []network.Conn) network.Conn {
-	return slices.MinFunc(conns, func(a, b network.Conn) int { return a.Stat().Opened.Compare(b.Stat().Opened) })
 }
 
 // transportOf returns the name of one of our two transports.

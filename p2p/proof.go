@@ -200,11 +200,6 @@ func (s *seal) open(sealed, bound []byte) ([]byte, error) {
 	return plain, nil
 }
 
-// gossipBound returns the additional data of a gossip message.
-func gossipBound(group codec.GroupID, author codec.PeerID) []byte {
-	return boundTo(gossipLabel, group, author)
-}
-
 // boundTo returns the additional data of what a member seals for the group. It has the purpose,
 // the group and the author, so that no other author can send the same bytes.
 func boundTo(label string, group codec.GroupID, author codec.PeerID) []byte {

@@ -44,7 +44,7 @@ func (g *Group) Broadcast(req codec.AvailabilityRequest) error {
 		return err
 	}
 	for _, k := range *g.keys.Load() {
-		err = errors.Join(err, g.topic.topic.topic.Publish(g.ctx, k.gossip.close(plain, gossipBound(g.id, g.net.self))))
+		err = errors.Join(err, g.topic.topic.topic.Publish(g.ctx, k.gossip.close(plain, boundTo(gossipLabel, g.id, g.net.self))))
 	}
 	if errors.Is(err, pubsub.ErrTopicClosed) || g.ctx.Err() != nil {
 		return ErrClosed
@@ -59,7 +59,7 @@ func (g *Group) Broadcast(req codec.AvailabilityRequest) error {
 func (t *groupTopic) validate(_ context.Context, _ peer.ID, msg *pubsub.Message) pubsub.ValidationResult {
 	author := msg.GetFrom()
 	name := encodePeer(author)
-	plain, err := t.group.openSealed(msg.Data, gossipBound(t.group.id, name))
+	plain, err := t.group.openSealed(msg.Data, boundTo(gossipLabel, t.group.id, name))
 	if err != nil {
 		return pubsub.ValidationIgnore
 	}
@@ -70,10 +70,13 @@ func (t *groupTopic) validate(_ context.Context, _ peer.ID, msg *pubsub.Message)
 	if m.Group != t.group.id || m.Requester != name {
 		return pubsub.ValidationReject
 	}
-	if author != t.group.net.id && !t.sequences.grows(author, gossipNumber(msg)) {
+	if author == t.group.net.id {
+		return pubsub.ValidationAccept
+	}
+	if !t.sequences.grows(author, gossipNumber(msg)) {
 		return pubsub.ValidationIgnore
 	}
-	if author != t.group.net.id && t.group.net.nodes.count() > crowd && (!t.group.net.relaysInCrowd() || !t.requests.Allow()) {
+	if t.group.net.nodes.count() > crowd && (!t.group.net.relaysInCrowd() || !t.requests.Allow()) {
 		return pubsub.ValidationIgnore // the requester also asks its bonded peers
 	}
 	msg.ValidatorData = &m

@@ -62,14 +62,9 @@ func (g *Group) Undecided() bool {
 	if g.net.nodes.count() > crowd && time.Since(g.since) < announceWaits[len(announceWaits)-1]*3/2 {
 		return true
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, l := range g.links {
-		if l.bootstrap && l.bond == nil && l.failing.reason == "" && g.refused[l.peer] == nil {
-			return true
-		}
-	}
-	return false
+	return g.anyLink(func(l *link) bool {
+		return l.bootstrap && l.bond == nil && l.failing.reason == "" && g.refused[l.peer] == nil
+	})
 }
 
 // noteFailure records why an attempt to reach a known peer failed. It logs each cause

@@ -46,12 +46,13 @@ func New(roundTrip time.Duration) *Network {
 	n := &Network{cut: map[string]bool{}, delay: map[string]time.Duration{}}
 	n.sim = &simnet.Simnet{
 		LatencyFunc: func(p *simnet.Packet) time.Duration {
-			if n.lost(p) {
-				return never
-			}
+			from, to := p.From.String(), p.To.String()
 			n.mu.Lock()
 			defer n.mu.Unlock()
-			return (roundTrip + n.delay[p.From.String()] + n.delay[p.To.String()]) / 2
+			if n.cut[from] || n.cut[to] {
+				return never
+			}
+			return (roundTrip + n.delay[from] + n.delay[to]) / 2
 		},
 		Logger: slog.New(slog.DiscardHandler), // packets to hosts that are closed
 	}
@@ -59,17 +60,11 @@ func New(roundTrip time.Duration) *Network {
 	return n
 }
 
-func (n *Network) lost(p *simnet.Packet) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return len(n.cut) > 0 && (n.cut[p.From.String()] || n.cut[p.To.String()])
-}
-
 // Move makes all round trips from and to a place longer.
 func (n *Network) Move(place int, by time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.delay[(&net.UDPAddr{IP: address(place), Port: port}).String()] = by
+	n.delay[hostPort(place)] = by
 }
 
 // Cut drops all packets from and to places, until Mend.
@@ -77,7 +72,7 @@ func (n *Network) Cut(places ...int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, p := range places {
-		n.cut[(&net.UDPAddr{IP: address(p), Port: port}).String()] = true
+		n.cut[hostPort(p)] = true
 	}
 }
 
@@ -99,6 +94,9 @@ func Listen(place int) string {
 }
 
 func address(place int) net.IP { return simnet.IntToPublicIPv4(place) }
+
+// hostPort returns the address of a place as packets have it.
+func hostPort(place int) string { return (&net.UDPAddr{IP: address(place), Port: port}).String() }
 
 // Connect changes cfg so that its node listens at a place, over a link.
 func (n *Network) Connect(cfg *p2p.Config, place int, l Link) {
