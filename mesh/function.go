@@ -221,19 +221,13 @@ func answering(peers []Peer) []Peer {
 // errSilent is the reason why a call leaves a peer.
 var errSilent = errors.New("the peer has fallen silent")
 
-// leaveSilent calls leave when the target is silent and another peer serves the function.
-func leaveSilent(ctx context.Context, h Host, t target, leave func()) {
-	for ctx.Err() == nil {
-		peers, changed := h.Lookup(t.service)
-		if slices.ContainsFunc(peers, func(p Peer) bool { return p.ID == t.peer && p.Silent }) && !peers[0].Silent {
-			leave()
-			return
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
-	}
+// awaitSilence waits until the target is silent and another peer serves the function. It reports
+// false if ctx ends or the node closes first.
+func awaitSilence(ctx context.Context, h Host, t target) bool {
+	_, err := watch(ctx, h, t.service, func(peers []Peer) bool {
+		return slices.ContainsFunc(peers, func(p Peer) bool { return p.ID == t.peer && p.Silent }) && !peers[0].Silent
+	})
+	return err == nil && ctx.Err() == nil
 }
 
 // try calls a function on one peer. It closes the connection if the peer falls silent while
@@ -243,12 +237,10 @@ func try(ctx context.Context, h Host, t target, argument []byte, yield func([]by
 	defer cancel()
 	var silent atomic.Bool
 	defer time.AfterFunc(silentTime, func() {
-		leaveSilent(ctx, h, t, func() {
-			if again() {
-				silent.Store(true)
-				cancel()
-			}
-		})
+		if awaitSilence(ctx, h, t) && again() {
+			silent.Store(true)
+			cancel()
+		}
 	}).Stop()
 	defer func() {
 		if err != nil && silent.Load() {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"math"
-	"slices"
 	"sync"
 	"time"
 )
@@ -131,7 +130,7 @@ func (l *link) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if !l.listed(ctx) {
+		if _, err := watch(ctx, l.host, l.target.service, l.target.listedIn); err != nil {
 			return
 		}
 	}
@@ -143,21 +142,6 @@ func (l *link) enter(s linkState) {
 	l.changed.Broadcast()
 	for r := range l.readers {
 		kick(r.consumer.again)
-	}
-}
-
-// listed waits until the peer announces the stream. It reports false when ctx ends.
-func (l *link) listed(ctx context.Context) bool {
-	for {
-		peers, changed := l.host.Lookup(l.target.service)
-		if slices.ContainsFunc(peers, func(p Peer) bool { return p.ID == l.target.peer }) {
-			return true
-		}
-		select {
-		case <-changed: // never, if the node is closed
-		case <-ctx.Done():
-			return false
-		}
 	}
 }
 

@@ -168,31 +168,20 @@ func (o *only) Listen(service string, accept func(Peer, io.ReadWriteCloser)) (io
 	if err != nil {
 		return nil, err
 	}
-	review := func(peers []Peer) {
-		mu.Lock()
-		defer mu.Unlock()
-		for c, id := range open {
-			if i := slices.IndexFunc(peers, func(p Peer) bool { return p.ID == id }); i >= 0 && !o.admit(peers[i]) {
-				closeSoon(c)
-			}
-		}
-	}
-	closed := make(chan struct{})
+	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
-		for {
-			peers, changed := o.Host.Lookup("")
-			review(peers)
-			if changed == nil {
-				return
+		_, _ = watch(ctx, o.Host, "", func(peers []Peer) bool { // until the listener or the node is closed
+			mu.Lock()
+			defer mu.Unlock()
+			for c, id := range open {
+				if i := slices.IndexFunc(peers, func(p Peer) bool { return p.ID == id }); i >= 0 && !o.admit(peers[i]) {
+					closeSoon(c)
+				}
 			}
-			select {
-			case <-changed:
-			case <-closed:
-				return
-			}
-		}
+			return false
+		})
 	}()
-	return closer(sync.OnceValue(func() error { close(closed); return l.Close() })), nil
+	return closer(sync.OnceValue(func() error { cancel(); return l.Close() })), nil
 }
 
 // root returns the Host that h restricts, or h.
@@ -215,10 +204,16 @@ func (f closer) Close() error { return f() }
 
 // await returns the peers that announce service once there are at least n.
 func await(ctx context.Context, h Host, service string, n int) ([]Peer, error) {
+	peers, err := watch(ctx, h, service, func(peers []Peer) bool { return len(peers) >= n })
+	return slices.Clone(peers), err // they go to the user
+}
+
+// watch passes the peers that announce service to done, now and after each change, until done
+// returns true. It returns the last peers, with an error if ctx has ended or the node is closed.
+func watch(ctx context.Context, h Host, service string, done func([]Peer) bool) ([]Peer, error) {
 	for {
 		peers, changed := h.Lookup(service)
-		peers = slices.Clone(peers) // they go to the user
-		if len(peers) >= n {
+		if done(peers) {
 			return peers, nil
 		}
 		if changed == nil {

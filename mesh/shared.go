@@ -35,6 +35,11 @@ type target struct {
 	service string
 }
 
+// listedIn reports whether the target's peer is one of peers.
+func (t target) listedIn(peers []Peer) bool {
+	return slices.ContainsFunc(peers, func(p Peer) bool { return p.ID == t.peer })
+}
+
 const (
 	idleTime    = 15 * time.Second // for which a caller keeps an unused connection
 	maxSessions = 256              // connections for calls to one service of one peer
