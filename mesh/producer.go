@@ -19,10 +19,13 @@ const (
 	flushTime = 5 * time.Second
 )
 
+var errProducerClosed = errors.New("mesh: the Producer is closed")
+
 // A Producer sends items to the consumers of a stream. Its methods are safe for
 // concurrent use.
-type Producer[T any] struct{ p *producer }
+type Producer[T any] struct{ *producer }
 
+// A producer is the part of a Producer that does not depend on the type of the items.
 type producer struct {
 	service  string
 	shared   *Shared
@@ -75,22 +78,6 @@ func (p *Producer[T]) Send(v T) error {
 	if err != nil {
 		return err
 	}
-	return p.p.send(b)
-}
-
-// Consumers waits until at least n consumers are connected, and returns all of them. If
-// n is zero, it returns immediately.
-func (p *Producer[T]) Consumers(ctx context.Context, n int) ([]Peer, error) {
-	return p.p.await(ctx, n)
-}
-
-// Close waits up to 5 seconds until the connected consumers have received all items, and
-// then ends the Producer. It returns an error if a consumer has not received them.
-func (p *Producer[T]) Close() error { return p.p.close() }
-
-var errProducerClosed = errors.New("mesh: the Producer is closed")
-
-func (p *producer) send(b []byte) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -107,7 +94,9 @@ func (p *producer) send(b []byte) error {
 	return nil
 }
 
-func (p *producer) await(ctx context.Context, n int) ([]Peer, error) {
+// Consumers waits until at least n consumers are connected, and returns all of them. If
+// n is zero, it returns immediately.
+func (p *Producer[T]) Consumers(ctx context.Context, n int) ([]Peer, error) {
 	defer context.AfterFunc(ctx, func() { p.mu.Lock(); p.changed.Broadcast(); p.mu.Unlock() })()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -124,7 +113,9 @@ func (p *producer) await(ctx context.Context, n int) ([]Peer, error) {
 	return peers, cmp.Or(ctx.Err(), errProducerClosed)
 }
 
-func (p *producer) close() error {
+// Close waits up to 5 seconds until the connected consumers have received all items, and
+// then ends the Producer. It returns an error if a consumer has not received them.
+func (p *Producer[T]) Close() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -147,7 +138,7 @@ func (p *producer) close() error {
 		p.changed.Wait()
 	}
 	p.mu.Unlock() // Shared's lock comes first
-	p.shared.finish(p)
+	p.shared.finish(p.producer)
 	err := p.listener.Close()
 	p.mu.Lock()
 	if p.cut > 0 {

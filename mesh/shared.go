@@ -54,15 +54,15 @@ func (s *Shared) logger() *slog.Logger { return cmp.Or(s.Log, slog.Default()) }
 func (s *Shared) count(service string, change func(*status.MeshCounts)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.counts == nil {
+		s.counts = map[string]*status.MeshCounts{}
+	}
 	c := s.counts[service]
-	if c == nil && len(s.counts) >= maxCounted {
+	if c == nil {
 		c = &status.MeshCounts{}
-	} else if c == nil {
-		if s.counts == nil {
-			s.counts = map[string]*status.MeshCounts{}
+		if len(s.counts) < maxCounted {
+			s.counts[service] = c
 		}
-		c = &status.MeshCounts{}
-		s.counts[service] = c
 	}
 	change(c)
 }
