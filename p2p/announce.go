@@ -15,7 +15,7 @@ import (
 
 // Limits of announcements.
 const (
-	lookInterval = tendEvery        // between checks of roles, log ids and own addresses for changes
+	lookInterval = maintainEvery    // between checks of roles, log ids and own addresses for changes
 	addrTTL      = 10 * time.Minute // lifetime of an announced address
 	authorRate   = 5                // announcements per second that are relayed for one author
 	authorBurst  = 20
@@ -25,9 +25,9 @@ const (
 // announcements of others.
 type announcer struct {
 	*topic
-	net   *Net
-	again chan struct{} // something changed
-	came  chan struct{} // a peer joined the topic
+	net    *Net
+	again  chan struct{} // something changed
+	joined chan struct{} // a peer joined the topic
 
 	sequences      *sequences    // has the sequence numbers of recent authors
 	rates          *buckets      // limits the announcements of each author
@@ -43,7 +43,7 @@ type announcer struct {
 
 func newAnnouncer(n *Net) (*announcer, error) {
 	a := &announcer{
-		net: n, again: make(chan struct{}, 1), came: make(chan struct{}, 1),
+		net: n, again: make(chan struct{}, 1), joined: make(chan struct{}, 1),
 		sequences: newSequences(), rates: newBuckets(authorRate, authorBurst),
 		relays: newBuckets(relayPerSec, relayAtOnce), strangers: rate.NewLimiter(authorsPerSec, authorsAtOnce),
 		plain: newCrowdLimit(), plainStrangers: newCrowdLimit(),
@@ -57,7 +57,7 @@ func newAnnouncer(n *Net) (*announcer, error) {
 		if e, ok := msg.ValidatorData.(*entry); ok {
 			a.heard(msg.GetFrom(), e)
 		}
-	}, func(peer.ID) { kick(a.came) })
+	}, func(peer.ID) { kick(a.joined) })
 	return a, nil
 }
 
@@ -85,7 +85,7 @@ func (a *announcer) announceLoop() {
 				return a.Group == b.Group && a.Log == b.Log && a.Role == b.Role
 			})
 			if changed {
-				for _, g := range a.net.open() {
+				for _, g := range a.net.openGroups() {
 					g.Rebond()
 				}
 			}
@@ -94,14 +94,14 @@ func (a *announcer) announceLoop() {
 			}
 		case <-a.again:
 			s.changed(time.Now())
-		case <-a.came:
-			s.came(time.Now(), len(a.topic.topic.ListPeers()))
+		case <-a.joined:
+			s.peerJoined(time.Now(), len(a.topic.topic.ListPeers()))
 		}
 	}
 }
 
 func (a *announcer) tags() []codec.GroupTag {
-	groups := a.net.open()
+	groups := a.net.openGroups()
 	slices.SortFunc(groups, func(x, y *Group) int { return slices.Compare(x.id[:], y.id[:]) })
 	tags, more := []codec.GroupTag{}, []codec.GroupTag{}
 	for _, g := range groups {
@@ -176,11 +176,11 @@ func (a *announcer) validate(_ context.Context, relay peer.ID, msg *pubsub.Messa
 	if author == a.net.id {
 		return pubsub.ValidationAccept
 	}
-	if !a.introduced(author, relay) || !a.sequences.grows(author, m.Seq) || !a.rates.take(author) {
+	if !a.admitAuthor(author, relay) || !a.sequences.advance(author, m.Seq) || !a.rates.take(author) {
 		return pubsub.ValidationIgnore
 	}
 	e := newEntry(author, &m, time.Now())
-	if a.net.nodes.spares(author, e) {
+	if a.net.nodes.mayIgnore(author, e) {
 		limit := a.plainStrangers
 		if a.net.isKnown(author) {
 			limit = a.plain
@@ -197,8 +197,8 @@ func (a *announcer) validate(_ context.Context, relay peer.ID, msg *pubsub.Messa
 	return pubsub.ValidationAccept
 }
 
-// introduced reports whether an author is known, or relay may introduce it.
-func (a *announcer) introduced(author, relay peer.ID) bool {
+// admitAuthor reports whether an author is known, or relay may introduce it. A new author takes a token.
+func (a *announcer) admitAuthor(author, relay peer.ID) bool {
 	switch {
 	case author == relay, a.sequences.has(author), a.net.isKnown(author): // its connection proves that the relay exists
 		return true
@@ -270,10 +270,10 @@ func (s *schedule) changed(now time.Time) {
 	s.by(now, now.Add(announceSoon))
 }
 
-// came plans an early announcement for a new peer. In a large network, where
+// peerJoined plans an early announcement for a new peer. In a large network, where
 // peers join all the time, one announcement serves many of them. All peers of a
 // new node see it at the same time, so each waits for a random time.
-func (s *schedule) came(now time.Time, peers int) {
+func (s *schedule) peerJoined(now time.Time, peers int) {
 	if s.nodes() > crowd {
 		return // the new peer hears the regular announcements
 	}

@@ -63,7 +63,7 @@ func (g *Group) tryBond(ctx context.Context, p peer.ID, key *derivedKey) error {
 	case isDuplicate:
 		_ = s.Close()
 		if duplicate.Other == "" {
-			g.areDuplicate(p, duplicate)
+			g.verifyDuplicate(p, duplicate)
 			g.net.cut(p, codeClosed)
 		}
 	case errors.Is(err, ErrWrongKey):

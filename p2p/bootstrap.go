@@ -108,7 +108,7 @@ func (n *Net) foundPeer(id, gone peer.ID) {
 	if id != n.id {
 		n.keepAddrs(id, addrs)
 	}
-	for _, g := range n.open() {
+	for _, g := range n.openGroups() {
 		if id != n.id {
 			g.want(id, func(l *link) {
 				if l.bond != nil && !l.bootstrap {

@@ -61,12 +61,12 @@ func (g *Group) call(ctx context.Context, p peer.ID, m codec.Message) (answer co
 	if b.version < since[codec.TypeOf(m)] {
 		return answer, errors.New("the peer runs an older version of the program")
 	}
-	s, err := g.openStream(ctx, b, protoCall, g.opening(), m)
+	s, err := g.openStream(ctx, b, protoCall, g.newOpen(), m)
 	if err != nil {
 		return answer, err
 	}
 	defer context.AfterFunc(ctx, func() { _ = s.ResetWithError(codeClosed) })()
-	answers := g.net.alive.whileAnswers(p)
+	answers := g.net.liveness.whileAnswers(p)
 	defer context.AfterFunc(answers, func() { _ = s.ResetWithError(codeClosed) })()
 	_ = s.CloseWrite() // fails if the answer is here already and the peer has closed its side
 	if err := receive(s, &answer); err != nil {
@@ -126,7 +126,7 @@ func (g *Group) OpenSync(ctx context.Context, to codec.PeerID) (Stream, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := g.openStream(ctx, b, protoSync, g.opening())
+	s, err := g.openStream(ctx, b, protoSync, g.newOpen())
 	if err != nil {
 		return nil, err // not s: a nil *stream is no nil Stream
 	}
@@ -136,7 +136,7 @@ func (g *Group) OpenSync(ctx context.Context, to codec.PeerID) (Stream, error) {
 // serveSync passes a sync stream to the Handler. A second stream from a peer
 // replaces its first one.
 func serveSync(s *stream, _ codec.RaftOpen) network.StreamErrorCode {
-	defer s.group.alone(s)()
+	defer s.group.replaceStream(s)()
 	s.group.cfg.Handler.ServeSync(s.bond.name, s)
 	return 0
 }
@@ -159,7 +159,7 @@ func (g *Group) Reply(ctx context.Context, to codec.PeerID, m codec.Availability
 	if err != nil {
 		return err
 	}
-	s, err := g.openStream(ctx, b, protoReply, g.opening(), &m)
+	s, err := g.openStream(ctx, b, protoReply, g.newOpen(), &m)
 	if err != nil {
 		return err
 	}

@@ -60,7 +60,7 @@ func (t *tally[K]) add(key K, n uint64) {
 	t.of[key] += n
 }
 
-func (t *tally[K]) copied() map[K]uint64 {
+func (t *tally[K]) snapshot() map[K]uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return maps.Clone(t.of)
@@ -86,8 +86,8 @@ func refusedField(err error) string {
 // Counts returns the current counts.
 func (n *Net) Counts() Counts {
 	c := Counts{
-		Blocked: n.blocked.copied(), Gossip: n.gossip.tracer.counts(),
-		Bonds: n.bonds.made.Load(), Unbonds: n.bonds.ended.Load(), Refused: n.bonds.refused.copied(),
+		Blocked: n.blocked.snapshot(), Gossip: n.gossip.tracer.counts(),
+		Bonds: n.bonds.made.Load(), Unbonds: n.bonds.ended.Load(), Refused: n.bonds.refused.snapshot(),
 	}
 	n.traffic.mu.Lock()
 	c.In, c.Out = n.traffic.in, n.traffic.out

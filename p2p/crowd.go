@@ -38,7 +38,7 @@ func isPlain(m *codec.Announcement) bool {
 
 // relaysInCrowd reports whether this node votes, or takes part in no group.
 func (n *Net) relaysInCrowd() bool {
-	groups := n.open()
+	groups := n.openGroups()
 	return len(groups) == 0 || slices.ContainsFunc(groups, func(g *Group) bool { return g.cfg.Role() == codec.RoleVoter })
 }
 
@@ -73,11 +73,11 @@ func (e *entry) repeats(last *entry) bool {
 func (d *directory) plainEvery() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.plainWait()
+	return d.plainEveryLocked()
 }
 
-// plainWait is plainEvery. An older program would forget the nodes that wait longer. d.mu is held.
-func (d *directory) plainWait() time.Duration {
+// plainEveryLocked is plainEvery. An older program would forget the nodes that wait longer. d.mu is held.
+func (d *directory) plainEveryLocked() time.Duration {
 	count := d.countLocked()
 	if count <= crowd || d.older {
 		return 0
@@ -85,10 +85,10 @@ func (d *directory) plainWait() time.Duration {
 	return min(time.Duration(count)*plainEach, plainMost)
 }
 
-// spares reports whether an announcement may be ignored: there is a crowd, and it is plain and corrects nothing.
-func (d *directory) spares(p peer.ID, e *entry) bool {
+// mayIgnore reports whether an announcement may be ignored: there is a crowd, and it is plain and corrects nothing.
+func (d *directory) mayIgnore(p peer.ID, e *entry) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	last := d.nodes[p]
-	return d.plainWait() > 0 && e.plain && !e.older && (last == nil || e.repeats(last))
+	return d.plainEveryLocked() > 0 && e.plain && !e.older && (last == nil || e.repeats(last))
 }

@@ -118,7 +118,7 @@ func (d *directory) forget(now time.Time, connected func(peer.ID) bool) (changed
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	before := len(d.nodes)
-	plainSilence := max(silence, plainMissed*d.plainWait())
+	plainSilence := max(silence, plainMissed*d.plainEveryLocked())
 	older := false
 	maps.DeleteFunc(d.nodes, func(p peer.ID, e *entry) bool {
 		older = older || e.older
@@ -198,7 +198,7 @@ func (n *Net) reach(ctx context.Context, p peer.ID) error {
 		}
 		err = n.connect(ctx, p, addrs)
 	default:
-		err = n.visit(ctx, p, someAddrs(e.addrs, rand.IntN(len(e.addrs)+1)))
+		err = n.dialStranger(ctx, p, someAddrs(e.addrs, rand.IntN(len(e.addrs)+1)))
 	}
 	if err != nil && ctx.Err() == nil && !errors.Is(err, errNoDial) {
 		n.nodes.drop(p)
@@ -207,15 +207,15 @@ func (n *Net) reach(ctx context.Context, p peer.ID) error {
 	return err
 }
 
-// acquaints reports whether the node needs more connections.
-func (n *Net) acquaints() bool {
+// needsConnections reports whether the node needs more connections.
+func (n *Net) needsConnections() bool {
 	few := acquaintances
 	if n.nodes.count() > crowd {
-		if few = crowdAcquaintances; n.alive.busy() {
+		if few = crowdAcquaintances; n.liveness.busy() {
 			return false
 		}
 	}
-	if slices.ContainsFunc(n.open(), func(g *Group) bool { return g.cfg.Role() == 0 && time.Since(g.since) < joinTime }) {
+	if slices.ContainsFunc(n.openGroups(), func(g *Group) bool { return g.cfg.Role() == 0 && time.Since(g.since) < joinTime }) {
 		return false
 	}
 	return len(n.host.Network().Peers()) < few
@@ -259,7 +259,7 @@ func (n *Net) connectPeers() {
 	}
 	round := 0
 	for range ticks(n.ctx, checkEvery) {
-		if len(n.open()) == 0 {
+		if len(n.openGroups()) == 0 {
 			for p := range n.bootstrap.peers(n.id) {
 				if !n.connected(p) {
 					dial(p)
@@ -269,7 +269,7 @@ func (n *Net) connectPeers() {
 		for _, p := range n.nodes.allLost() {
 			dial(p)
 		}
-		if round%3 == 0 && n.acquaints() && len(n.dials) < strangeDials/2 {
+		if round%3 == 0 && n.needsConnections() && len(n.dials) < strangeDials/2 {
 			for p := range n.nodes.all() { // in random order
 				if !n.connected(p) {
 					dial(p)

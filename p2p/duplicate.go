@@ -168,9 +168,9 @@ func (g *Group) refuseDuplicate(p peer.ID, c network.Conn, at []string) *Duplica
 	return e
 }
 
-// areDuplicate checks whether another process with our identity answers at one of the
+// verifyDuplicate checks whether another process with our identity answers at one of the
 // addresses that a member named, and reports the result to the Handler.
-func (g *Group) areDuplicate(p peer.ID, e *DuplicateError) {
+func (g *Group) verifyDuplicate(p peer.ID, e *DuplicateError) {
 	if !g.linked(p, (*link).known) || !g.searching.TryLock() {
 		return
 	}
@@ -203,7 +203,7 @@ func (g *Group) findDuplicate(addrs []string) (string, error) {
 // askAt uses a new host for each address. With a shared host, libp2p could learn
 // addresses from one connection to our identity, and drop the next address.
 func (g *Group) askAt(addr ma.Multiaddr) (process, error) {
-	h, err := g.net.stranger()
+	h, err := g.net.newStranger()
 	if err != nil {
 		return process{}, err
 	}

@@ -29,7 +29,7 @@ const (
 	maxAuthors    = 4096                // authors with a remembered sequence number
 	authorQuiet   = 45 * time.Second    // after which an author may use lower numbers: its clock may have jumped back
 	validatorWait = 5 * time.Second     // for one message
-	heartbeat     = 2 * checkEvery      // see tendEvery
+	heartbeat     = 2 * checkEvery      // see maintainEvery
 	maxOffered    = 100                 // messages of a topic in one offer; their ids must fit into an RPC, or else the peer disconnects
 )
 
@@ -81,7 +81,7 @@ func scores() (*pubsub.PeerScoreParams, *pubsub.PeerScoreThresholds) {
 		BehaviourPenaltyWeight:    -1,
 		BehaviourPenaltyThreshold: 6,
 		BehaviourPenaltyDecay:     0.9,
-		DecayInterval:             tendEvery,
+		DecayInterval:             maintainEvery,
 		DecayToZero:               0.01,
 		RetainScore:               time.Minute, // of a disconnected peer
 	}
@@ -255,9 +255,9 @@ func (s *sequences) has(author peer.ID) bool {
 	return ok
 }
 
-// grows records number. It reports whether number is above the author's last one,
+// advance records number. It reports whether number is above the author's last one,
 // or the author has been quiet for authorQuiet.
-func (s *sequences) grows(author peer.ID, number uint64) bool {
+func (s *sequences) advance(author peer.ID, number uint64) bool {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()

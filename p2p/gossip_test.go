@@ -115,7 +115,7 @@ func TestAnnouncementValidator(t *testing.T) {
 	}
 	name := codec.PeerID(author.String())
 	check := func(data []byte) pubsub.ValidationResult {
-		return a.ads.validate(context.Background(), author, message(author, 1, data))
+		return a.announcer.validate(context.Background(), author, message(author, 1, data))
 	}
 	require.Equal(t, pubsub.ValidationAccept, check(data(name, 10)))
 	require.Equal(t, pubsub.ValidationIgnore, check(data(name, 10)), "replayed")
@@ -172,7 +172,7 @@ func TestSubscriptionFilter(t *testing.T) {
 func TestSequencesAreBounded(t *testing.T) {
 	s := newSequences()
 	for i := range maxAuthors + 100 {
-		require.True(t, s.grows(peer.ID(rune(i)), 1))
+		require.True(t, s.advance(peer.ID(rune(i)), 1))
 	}
 	require.LessOrEqual(t, len(s.last), maxAuthors)
 }

@@ -41,7 +41,7 @@ func (t *gossipTracer) counts() GossipCounts {
 		mesh[kindOf(p.topic)]++
 	}
 	return GossipCounts{
-		Messages: t.messages.copied(), RPCs: t.rpcs.copied(), Bytes: t.bytes.copied(), MeshPeers: mesh,
+		Messages: t.messages.snapshot(), RPCs: t.rpcs.snapshot(), Bytes: t.bytes.snapshot(), MeshPeers: mesh,
 		Grafts: t.grafts.Load(), Prunes: t.prunes.Load(), Unread: t.unread.Load(),
 		TopicPeers: t.streams,
 	}

@@ -97,7 +97,7 @@ func (n *Net) openGroup(cfg GroupConfig, speaks versions) (*Group, error) {
 	for p, addrs := range n.bootstrap.peers(n.id) {
 		g.want(p, func(l *link) { l.bootstrap, l.addrs = true, addrs })
 	}
-	n.ads.announceNow()
+	n.announcer.announceNow()
 	return g, nil
 }
 
@@ -141,8 +141,8 @@ func (g *Group) rightOf(p codec.PeerID) (right codec.Right, restricted bool) {
 // Bonds returns the bonded peers that are not silent, sorted.
 func (g *Group) Bonds() []codec.PeerID {
 	out := []codec.PeerID{}
-	for _, l := range g.bonded() {
-		if !g.net.alive.silent(l.peer) {
+	for _, l := range g.bondedLinks() {
+		if !g.net.liveness.silent(l.peer) {
 			out = append(out, l.name)
 		}
 	}
@@ -150,8 +150,8 @@ func (g *Group) Bonds() []codec.PeerID {
 	return out
 }
 
-// bonded returns the links with a bond. Only their peers and names may be read without g.mu.
-func (g *Group) bonded() (out []*link) {
+// bondedLinks returns the links with a bond. Only their peers and names may be read without g.mu.
+func (g *Group) bondedLinks() (out []*link) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, l := range g.links {
@@ -262,7 +262,7 @@ func (g *Group) leave() {
 	delete(n.groups, g.id)
 	n.mu.Unlock()
 	n.nodes.know(g.id, 0)
-	n.ads.announceNow()
+	n.announcer.announceNow()
 }
 
 // enter counts a goroutine that serves the group. It reports false if the group is

@@ -9,10 +9,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// courtesy is how long the side with the greater peer id waits before it dials.
+// dialDelay is how long the side with the greater peer id waits before it dials.
 // So two peers that learn of each other at the same time make only one
 // connection.
-const courtesy = 150 * time.Millisecond
+const dialDelay = 150 * time.Millisecond
 
 // keepLocked starts the keeper of a link. g.mu is held.
 func (g *Group) keepLocked(l *link) {
@@ -57,9 +57,9 @@ func (g *Group) keep(l *link) {
 			g.pause(rest, changed, nil)
 		case polite && !bootstrap && g.net.id > l.peer:
 			polite = false
-			g.pause(courtesy+rand.N(courtesy), changed, nil)
+			g.pause(dialDelay+rand.N(dialDelay), changed, nil)
 		case stranger:
-			if !g.meet(l) {
+			if !g.bondStranger(l) {
 				g.pause(strange.wait(), changed, l.poke)
 			}
 		default:

@@ -51,7 +51,7 @@ func (g *Group) SetKeys(keys ...[]byte) error {
 	}
 	before := g.keys.Swap(&all)
 	g.mesh.reseal()
-	if err := g.net.ads.check(); err != nil {
+	if err := g.net.announcer.check(); err != nil {
 		g.keys.Store(before)
 		g.mesh.reseal()
 		return fmt.Errorf("announce the group's streams and functions under each key: %w", err)
@@ -63,7 +63,7 @@ func (g *Group) SetKeys(keys ...[]byte) error {
 		}
 	}
 	g.mu.Unlock()
-	g.net.ads.announceNow()
+	g.net.announcer.announceNow()
 	return nil
 }
 

@@ -44,7 +44,7 @@ func (l lan) HandlePeerFound(found peer.AddrInfo) {
 	go func() {
 		defer func() { <-l.dials }()
 		addrs := someAddrs(found.Addrs, 0)
-		connect := n.visit
+		connect := n.dialStranger
 		if n.isKnown(found.ID) {
 			connect = n.connect // beside its known addresses, which may be old
 		}

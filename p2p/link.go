@@ -283,7 +283,7 @@ func (l *link) entitled() bool { return l.bond != nil && l.right != 0 }
 
 // linked reports whether any group has a link to p that has a property.
 func (n *Net) linked(p peer.ID, has func(*link) bool) bool {
-	return slices.ContainsFunc(n.open(), func(g *Group) bool { return g.linked(p, has) })
+	return slices.ContainsFunc(n.openGroups(), func(g *Group) bool { return g.linked(p, has) })
 }
 
 // isKnown reports whether a peer is a bootstrap peer, a member of a group, or bonded.

@@ -197,19 +197,19 @@ func (n *Net) watchPeers() {
 		passed := now.Sub(last)
 		late := passed > 2*checkEvery // this process was slow, and answers may still wait to be read
 		if passed > checkEvery+lateness {
-			n.alive.busyUntil.Store(now.Add(busyFor).UnixNano())
+			n.liveness.busyUntil.Store(now.Add(busyFor).UnixNano())
 		}
 		last = now
-		if !late && n.alive.check(n.received) {
+		if !late && n.liveness.check(n.received) {
 			n.wakeMesh()
 		}
 		for _, c := range n.host.Network().Conns() {
-			if !n.alive.due(c.RemotePeer(), n.restOf(c)) {
+			if !n.liveness.due(c.RemotePeer(), n.restOf(c)) {
 				continue
 			}
-			if _, pinging := n.alive.pinging.LoadOrStore(c.ID(), true); !pinging {
+			if _, pinging := n.liveness.pinging.LoadOrStore(c.ID(), true); !pinging {
 				n.wg.Go(func() {
-					defer n.alive.pinging.Delete(c.ID())
+					defer n.liveness.pinging.Delete(c.ID())
 					n.ping(c)
 				})
 			}
@@ -231,7 +231,7 @@ const waitsAfter = 3 * time.Second
 // that waits for its admission watches only the latter.
 func (n *Net) restOf(c network.Conn) int {
 	used := func(s network.Stream) bool { return s.Protocol() == protoMesh }
-	switch groups := n.open(); {
+	switch groups := n.openGroups(); {
 	case slices.ContainsFunc(c.GetStreams(), used):
 	case len(groups) == 1 && groups[0].cfg.Role() == 0 && time.Since(groups[0].since) > waitsAfter:
 		return distantRest
@@ -273,7 +273,7 @@ func (n *Net) received(p peer.ID) (signs uint64, state connState) {
 	for _, c := range n.host.Network().ConnsToPeer(p) {
 		state = max(state, connOpen)
 		var (
-			overTCP  *heardConn
+			overTCP  *countingConn
 			overQUIC *quic.Conn
 		)
 		switch {
@@ -292,9 +292,9 @@ func (n *Net) received(p peer.ID) (signs uint64, state connState) {
 // muxer is the yamux transport, with connections that show their signs of life.
 type muxer struct{ *yamux.Transport }
 
-// heardConn is a connection over TCP below its streams. It counts all that arrives, including pings of
+// countingConn is a connection over TCP below its streams. It counts all that arrives, including pings of
 // the peer. While a node sends much over a slow link, its own pings wait behind the data.
-type heardConn struct {
+type countingConn struct {
 	net.Conn
 	reads  atomic.Uint64 // that returned data
 	writes atomic.Uint64 // begun and ended ones; it is odd during a write
@@ -302,18 +302,18 @@ type heardConn struct {
 }
 
 // full reports whether a write has waited since the last call.
-func (c *heardConn) full() bool {
+func (c *countingConn) full() bool {
 	now := c.writes.Load()
 	return c.before.Swap(now) == now && now%2 == 1
 }
 
-func (c *heardConn) Write(b []byte) (int, error) {
+func (c *countingConn) Write(b []byte) (int, error) {
 	c.writes.Add(1)
 	defer c.writes.Add(1)
 	return c.Conn.Write(b)
 }
 
-func (c *heardConn) Read(b []byte) (int, error) {
+func (c *countingConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 {
 		c.reads.Add(1)
@@ -321,15 +321,15 @@ func (c *heardConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// muxedConn gives access to its heardConn.
+// muxedConn gives access to its countingConn.
 type muxedConn struct {
 	network.MuxedConn
-	heard *heardConn
+	counts *countingConn
 }
 
 func (c *muxedConn) As(target any) bool {
-	if t, ok := target.(**heardConn); ok {
-		*t = c.heard
+	if t, ok := target.(**countingConn); ok {
+		*t = c.counts
 		return true
 	}
 	return c.MuxedConn.As(target)
@@ -337,12 +337,12 @@ func (c *muxedConn) As(target any) bool {
 
 // NewConn implements network.Multiplexer.
 func (m muxer) NewConn(c net.Conn, isServer bool, scope network.PeerScope) (network.MuxedConn, error) {
-	heard := &heardConn{Conn: c}
-	muxed, err := m.Transport.NewConn(heard, isServer, scope)
+	counts := &countingConn{Conn: c}
+	muxed, err := m.Transport.NewConn(counts, isServer, scope)
 	if err != nil {
 		return nil, err
 	}
-	return &muxedConn{muxed, heard}, nil
+	return &muxedConn{muxed, counts}, nil
 }
 
 // ping asks a peer for a sign of life. Over TCP, it waits for the pong. Programs cannot send a ping
@@ -355,11 +355,11 @@ func (n *Net) ping(c network.Conn) {
 	switch {
 	case c.As(&overTCP):
 		if trip, err := overTCP.Ping(); err == nil {
-			n.alive.measured(c.RemotePeer(), trip)
+			n.liveness.measured(c.RemotePeer(), trip)
 		}
 	case c.As(&overQUIC):
 		if trip := overQUIC.ConnectionStats().LatestRTT; trip > 0 {
-			n.alive.measured(c.RemotePeer(), trip)
+			n.liveness.measured(c.RemotePeer(), trip)
 		}
 		_ = overQUIC.SendDatagram([]byte{0})
 	}

@@ -75,7 +75,7 @@ func TestPingIsDue(t *testing.T) {
 func TestFullConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
-		c := &heardConn{Conn: near}
+		c := &countingConn{Conn: near}
 		require.False(t, c.full())
 		go c.Write([]byte("xy")) //nolint:errcheck // a test
 		synctest.Wait()

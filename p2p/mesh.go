@@ -70,14 +70,14 @@ func (m *Mesh) Listen(service string, accept func(mesh.Peer, io.ReadWriteCloser)
 		return nil, fmt.Errorf("this node offers %s already", service)
 	}
 	remove := func() { m.offer(service, nil) }
-	if err := m.net.ads.check(); err != nil {
+	if err := m.net.announcer.check(); err != nil {
 		remove()
 		return nil, fmt.Errorf("offer %s: %w", service, err)
 	}
-	m.net.ads.announceNow()
+	m.net.announcer.announceNow()
 	return closer(sync.OnceFunc(func() {
 		remove()
-		m.net.ads.announceNow()
+		m.net.announcer.announceNow()
 	})), nil
 }
 
@@ -204,7 +204,7 @@ func (m *Mesh) find(service string) []mesh.Peer {
 		}
 	}
 	if service == "" && m.group != nil {
-		for _, l := range m.group.bonded() {
+		for _, l := range m.group.bondedLinks() {
 			if right, _ := m.group.rightOf(l.name); right != 0 {
 				peers = append(peers, m.peer(l.peer, nodes[l.peer]))
 			}
@@ -266,9 +266,9 @@ func (m *Mesh) peer(p peer.ID, e *entry) (out mesh.Peer) {
 	case p == m.net.id:
 		out = mesh.Peer{ID: m.net.self, Tags: m.net.Tags()}
 	case e == nil:
-		out = mesh.Peer{ID: encodePeer(p), RTT: m.net.alive.roundTrip(p), Silent: m.net.alive.silent(p)}
+		out = mesh.Peer{ID: encodePeer(p), RTT: m.net.liveness.roundTrip(p), Silent: m.net.liveness.silent(p)}
 	default:
-		out = mesh.Peer{ID: e.name, Tags: e.tags, RTT: m.net.alive.roundTrip(p), Silent: m.net.alive.silent(p)}
+		out = mesh.Peer{ID: e.name, Tags: e.tags, RTT: m.net.liveness.roundTrip(p), Silent: m.net.liveness.silent(p)}
 	}
 	if m.group != nil {
 		out.Right, _ = m.group.rightOf(out.ID)
@@ -323,7 +323,7 @@ func (n *Net) watchMesh() {
 		}
 		now := time.Now()
 		n.mesh.refresh(now)
-		for _, g := range n.open() {
+		for _, g := range n.openGroups() {
 			g.mesh.refresh(now)
 		}
 		sleep(n.ctx, 50*time.Millisecond)
@@ -336,14 +336,14 @@ func (n *Net) SetTags(tags []string) error {
 	before := n.tags
 	n.tags = slices.Clone(tags)
 	n.mu.Unlock()
-	if err := n.ads.check(); err != nil {
+	if err := n.announcer.check(); err != nil {
 		n.mu.Lock()
 		n.tags = before
 		n.mu.Unlock()
 		return err
 	}
 	n.wakeMesh()
-	n.ads.announceNow()
+	n.announcer.announceNow()
 	return nil
 }
 

@@ -32,7 +32,7 @@ func (g *Group) distantLocked(l *link) bool {
 		return true // many nodes may join at once, and need no bonds with each other
 	}
 	c := g.censusLocked(l)
-	return c.members >= codec.FewMembers && (c.neighbours >= neighbours || c.bonded && g.net.alive.busy())
+	return c.members >= codec.FewMembers && (c.neighbours >= neighbours || c.bonded && g.net.liveness.busy())
 }
 
 // heardRole handles the role that a peer announces. This node may have been away, and its configuration may not have
@@ -82,7 +82,7 @@ func (g *Group) attached() bool {
 // offersLocked reports whether this node answers a peer that asks all members for blocks. A distant node answers by
 // chance, so that a few of all distant nodes do: only these may have the blocks. g.mu is held.
 func (g *Group) offersLocked(l *link) bool {
-	return !g.distantLocked(l) || !g.net.alive.busy() && rand.N(len(g.links)) < farAnswers
+	return !g.distantLocked(l) || !g.net.liveness.busy() && rand.N(len(g.links)) < farAnswers
 }
 
 // findNeighbour wakes the keeper of a random distant peer if this node has too few bonds. That is a member, or any peer
@@ -91,7 +91,7 @@ func (g *Group) findNeighbour() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	c := g.censusLocked(nil)
-	searches := !c.attached && !g.net.alive.busy()
+	searches := !c.attached && !g.net.liveness.busy()
 	for _, l := range g.links { // in random order
 		if l.distant && (l.member && c.neighbours < neighbours || !l.member && searches) {
 			l.chosen = !l.member

@@ -51,11 +51,11 @@ type Net struct {
 	cancel    context.CancelFunc
 	wg        sync.WaitGroup
 	gossip    *gossip
-	ads       *announcer
+	announcer *announcer
 	blocked   *blockedCounts
 	bonds     bondCounts
 	traffic   *traffic
-	alive     *liveness
+	liveness  *liveness
 	clocks    clocks
 	strange   *gate         // bond attempts of strangers
 	known     *gate         // bond attempts of members and bootstrap peers
@@ -69,11 +69,11 @@ type Net struct {
 	meshStrange *gate         // of other peers
 	meshWake    chan struct{} // something has changed that Mesh.Lookup returns
 
-	announce []ma.Multiaddr // Config.Announce
-	reports  reports
-	bridges  bridges
-	lines    lines
-	stranger func() (*node, error) // makes a host with a new identity, which does not listen
+	announce    []ma.Multiaddr // Config.Announce
+	reports     reports
+	bridges     bridges
+	lines       lines
+	newStranger func() (*node, error) // makes a host with a new identity, which does not listen
 
 	opening sync.Mutex // held while a group opens or leaves
 
@@ -120,11 +120,11 @@ func New(ctx context.Context, cfg Config) (*Net, error) {
 	n := &Net{
 		host: h, id: h.ID(), self: encodePeer(h.ID()), network: codec.NetworkIDOf(cfg.Network),
 		log: cfg.Logger.With("subsystem", "p2p"), plain: cfg.Logger,
-		bootstrap: bootstrap, announce: announce, blocked: base.blocked, traffic: base.traffic, alive: newLiveness(), wait: usualDeadlines,
+		bootstrap: bootstrap, announce: announce, blocked: base.blocked, traffic: base.traffic, liveness: newLiveness(), wait: usualDeadlines,
 		strange: newGate(32, 2), known: newGate(256, 4), dials: make(chan struct{}, strangeDials),
 		groups: map[codec.GroupID]*Group{}, tags: cfg.Tags,
 		nodes: newDirectory(), meshIn: newGate(meshInAll, meshOfPeer), meshStrange: newGate(meshInAll, meshOfPeer), meshOut: newGate(meshInAll, meshOfPeer), meshWake: make(chan struct{}, 1),
-		stranger: func() (*node, error) {
+		newStranger: func() (*node, error) {
 			return newHost(&Config{Key: randomSeed(), NetworkKey: cfg.NetworkKey, QUIC: cfg.QUIC})
 		},
 	}
@@ -140,12 +140,12 @@ func New(ctx context.Context, cfg Config) (*Net, error) {
 }
 
 func (n *Net) start(onLAN bool) error {
-	n.host.Network().Notify(&network.NotifyBundle{ConnectedF: n.appeared, DisconnectedF: n.disconnected})
+	n.host.Network().Notify(&network.NotifyBundle{ConnectedF: n.onConnect, DisconnectedF: n.onDisconnect})
 	n.host.SetStreamHandler(protoMesh, n.serveMesh)
 	for proto, serve := range map[protocol.ID]server{
 		protoBond: n.serveBond,
-		protoRaft: n.bonded(serveRaft), protoSync: n.bonded(serveSync),
-		protoReply: n.bonded(serveReply), protoCall: n.bonded(serveCall),
+		protoRaft: n.groupServer(serveRaft), protoSync: n.groupServer(serveSync),
+		protoReply: n.groupServer(serveReply), protoCall: n.groupServer(serveCall),
 	} {
 		n.host.SetStreamHandler(proto, n.handler(serve))
 	}
@@ -153,16 +153,16 @@ func (n *Net) start(onLAN bool) error {
 	if err != nil {
 		return fmt.Errorf("events of libp2p: %w", err)
 	}
-	n.wg.Go(func() { n.hearReports(identified) })
+	n.wg.Go(func() { n.readReports(identified) })
 	gossip, err := newGossip(n)
 	if err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
 	n.gossip = gossip
-	if n.ads, err = newAnnouncer(n); err != nil {
+	if n.announcer, err = newAnnouncer(n); err != nil {
 		return fmt.Errorf("announcements: %w", err)
 	}
-	if err := n.ads.check(); err != nil {
+	if err := n.announcer.check(); err != nil {
 		return err
 	}
 	if onLAN {
@@ -180,19 +180,19 @@ func (n *Net) start(onLAN bool) error {
 	return nil
 }
 
-// tendEvery is about a second. The periodic work of a node has multiples of one interval, so that it wakes an idle
+// maintainEvery is about a second. The periodic work of a node has multiples of one interval, so that it wakes an idle
 // process only once.
-const tendEvery = 3 * checkEvery
+const maintainEvery = 3 * checkEvery
 
 // maintain measures the traffic and drops outdated state, each second.
 func (n *Net) maintain() {
-	for now := range ticks(n.ctx, tendEvery) {
+	for now := range ticks(n.ctx, maintainEvery) {
 		n.traffic.sample(now, n.connected)
-		n.ads.forget(now)
+		n.announcer.forget(now)
 		if n.nodes.forget(now, n.connected) {
 			n.wakeMesh()
 		}
-		for _, g := range n.open() {
+		for _, g := range n.openGroups() {
 			g.forgetRefusals(now)
 			g.guide(now)
 			g.locate(now)
@@ -258,7 +258,7 @@ func (n *Net) Close() error {
 		return nil
 	}
 	var errs []error
-	for _, g := range n.open() {
+	for _, g := range n.openGroups() {
 		errs = append(errs, g.Close())
 	}
 	n.cancel()
@@ -274,8 +274,8 @@ func (n *Net) group(id codec.GroupID) *Group {
 	return n.groups[id]
 }
 
-// open lists the open groups.
-func (n *Net) open() []*Group {
+// openGroups lists the open groups.
+func (n *Net) openGroups() []*Group {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Collect(maps.Values(n.groups))
@@ -290,7 +290,7 @@ func (n *Net) connect(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) erro
 	n.host.Network().(*swarm.Swarm).Backoff().Clear(p)
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	defer n.alive.dialling(p)()
+	defer n.liveness.dialling(p)()
 	if err := n.host.Connect(ctx, peer.AddrInfo{ID: p, Addrs: addrs}); err != nil {
 		return fmt.Errorf("connect to %s: %w", p, err)
 	}
@@ -301,15 +301,15 @@ func (n *Net) connected(p peer.ID) bool {
 	return n.host.Network().Connectedness(p) == network.Connected
 }
 
-// appeared handles a new connection.
-func (n *Net) appeared(_ network.Network, c network.Conn) {
+// onConnect handles a new connection.
+func (n *Net) onConnect(_ network.Network, c network.Conn) {
 	n.nodes.connected(c.RemotePeer())
-	n.alive.watch(c.RemotePeer())
+	n.liveness.watch(c.RemotePeer())
 	n.wakeMesh()
 }
 
-// disconnected handles a closed connection. Only the last one to a peer matters.
-func (n *Net) disconnected(_ network.Network, c network.Conn) {
+// onDisconnect handles a closed connection. Only the last one to a peer matters.
+func (n *Net) onDisconnect(_ network.Network, c network.Conn) {
 	p := c.RemotePeer()
 	n.lines.closed(c)
 	if n.connected(p) {
@@ -317,7 +317,7 @@ func (n *Net) disconnected(_ network.Network, c network.Conn) {
 	}
 	n.nodes.disconnected(p, len(n.host.Network().Peers()))
 	n.wakeMesh()
-	for _, g := range n.open() {
+	for _, g := range n.openGroups() {
 		g.unbond(p, nil)
 	}
 	if !n.isKnown(p) {

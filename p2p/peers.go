@@ -37,7 +37,7 @@ func (n *Net) peer(p peer.ID) (info status.PeerStatus, ok bool) {
 	c := slices.MinFunc(conns, func(a, b network.Conn) int { return a.Stat().Opened.Compare(b.Stat().Opened) })
 	info = status.PeerStatus{
 		Peer: encodePeer(p), Addr: c.RemoteMultiaddr().String(), Transport: transportOf(c.RemoteMultiaddr()),
-		Direction: strings.ToLower(c.Stat().Direction.String()), RTT: n.alive.roundTrip(p), Since: c.Stat().Opened,
+		Direction: strings.ToLower(c.Stat().Direction.String()), RTT: n.liveness.roundTrip(p), Since: c.Stat().Opened,
 	}
 	for _, c := range conns {
 		info.Streams += len(c.GetStreams())
@@ -61,7 +61,7 @@ func (n *Net) RTT(name codec.PeerID) time.Duration {
 	if err != nil {
 		return 0
 	}
-	return n.alive.roundTrip(p)
+	return n.liveness.roundTrip(p)
 }
 
 // transportOf returns the name of one of our two transports.

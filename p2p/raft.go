@@ -99,7 +99,7 @@ func (s *sender) open(from, to codec.RaftID) error {
 	s.out, s.from, s.to, s.ended = out, from, to, ended
 	s.group.wg.Go(func() {
 		defer close(ended)
-		s.group.hearAnswers(out)
+		s.group.readAnswers(out)
 	})
 	return nil
 }
@@ -113,8 +113,8 @@ func (s *sender) close() {
 	}
 }
 
-// hearAnswers reads the peer's answers on our Raft stream until it ends.
-func (g *Group) hearAnswers(s *stream) {
+// readAnswers reads the peer's answers on our Raft stream until it ends.
+func (g *Group) readAnswers(s *stream) {
 	for {
 		m, err := s.next(&codec.NotMe{}, &codec.RemovedAt{}, &codec.Progress{})
 		if err != nil {
@@ -127,7 +127,7 @@ func (g *Group) hearAnswers(s *stream) {
 
 // serveRaft reads a peer's Raft stream. A second one replaces the first.
 func serveRaft(s *stream, open codec.RaftOpen) network.StreamErrorCode {
-	defer s.group.alone(s)()
+	defer s.group.replaceStream(s)()
 	var m codec.Message = &open
 	for {
 		for _, answer := range s.group.cfg.Handler.RaftReceived(s.bond.name, open, m) {

@@ -76,9 +76,9 @@ func (r *reports) identified(e event.EvtPeerIdentificationCompleted, listening [
 	r.of[e.Peer] = last
 }
 
-// hearReports records the reports of libp2p's identify protocol until the node
+// readReports records the reports of libp2p's identify protocol until the node
 // closes.
-func (n *Net) hearReports(identified event.Subscription) {
+func (n *Net) readReports(identified event.Subscription) {
 	defer identified.Close()
 	for {
 		select {

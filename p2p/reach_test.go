@@ -113,7 +113,7 @@ func TestAnnouncedAddressesComeFirst(t *testing.T) {
 		want = append(want, strings.Replace(addr.String(), "/ip4/127.0.0.1", "/dns4/node1.example.org", 1))
 	}
 	require.Len(t, want, 2)
-	require.Equal(t, append(want, "/ip4/203.0.113.7/tcp/14001"), n.ads.addrs())
+	require.Equal(t, append(want, "/ip4/203.0.113.7/tcp/14001"), n.announcer.addrs())
 	require.NotContains(t, strings.Join(n.Listening(), " "), "example.org")
 }
 

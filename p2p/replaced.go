@@ -63,7 +63,7 @@ func (g *Group) locate(now time.Time) {
 }
 
 // answersLocked reports whether there is a bond with a peer that is not silent. g.mu is held.
-func (g *Group) answersLocked(l *link) bool { return l.bond != nil && !g.net.alive.silent(l.peer) }
+func (g *Group) answersLocked(l *link) bool { return l.bond != nil && !g.net.liveness.silent(l.peer) }
 
 // dialPlace dials a member at addrs, and records who answers.
 func (g *Group) dialPlace(l *link, at *place, addrs []ma.Multiaddr) {

@@ -73,7 +73,7 @@ func (t *groupTopic) validate(_ context.Context, _ peer.ID, msg *pubsub.Message)
 	if author == t.group.net.id {
 		return pubsub.ValidationAccept
 	}
-	if !t.sequences.grows(author, gossipNumber(msg)) {
+	if !t.sequences.advance(author, gossipNumber(msg)) {
 		return pubsub.ValidationIgnore
 	}
 	if t.group.net.nodes.count() > crowd && (!t.group.net.relaysInCrowd() || !t.requests.Allow()) {

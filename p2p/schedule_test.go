@@ -50,7 +50,7 @@ func TestNewPeerIsToldSoonByEachInItsTime(t *testing.T) {
 				s.announced(start)
 			}
 			now := start.Add(announceGap)
-			s.came(now, peers)
+			s.peerJoined(now, peers)
 			require.Zero(t, s.step)
 			return s.due.Sub(now)
 		})
@@ -69,7 +69,7 @@ func TestCrowdIsToldTogether(t *testing.T) {
 	for range announceWaits {
 		s.announced(start)
 	}
-	s.came(start.Add(announceGap/4), 2)
+	s.peerJoined(start.Add(announceGap/4), 2)
 	require.Equal(t, start.Add(announceGap), s.due)
 	require.NotZero(t, s.step, "the quick waits began anew")
 }
@@ -83,7 +83,7 @@ func TestCrowdIsSparing(t *testing.T) {
 	}
 	s.nodes = func() int { return 100 }
 	due := s.due
-	s.came(start.Add(2*announceGap), 50)
+	s.peerJoined(start.Add(2*announceGap), 50)
 	require.Equal(t, due, s.due)
 }
 

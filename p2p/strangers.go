@@ -54,13 +54,13 @@ func someAddrs(addrs []ma.Multiaddr, from int) []ma.Multiaddr {
 	return slices.Concat(addrs[from:], addrs[:from])[:strangeAddrs]
 }
 
-// meet makes one attempt to bond with a stranger, and reports whether there is a bond.
-func (g *Group) meet(l *link) bool {
+// bondStranger makes one attempt to bond with a stranger, and reports whether there is a bond.
+func (g *Group) bondStranger(l *link) bool {
 	if !g.net.connected(l.peer) {
 		g.mu.Lock()
 		addrs := l.fewAddrs()
 		g.mu.Unlock()
-		if g.net.visit(g.ctx, l.peer, addrs) != nil {
+		if g.net.dialStranger(g.ctx, l.peer, addrs) != nil {
 			return false
 		}
 	}
@@ -68,9 +68,9 @@ func (g *Group) meet(l *link) bool {
 	return err == nil
 }
 
-// visit connects to a stranger. A failed dial still counts in strangeDials for strangePause,
+// dialStranger connects to a stranger. A failed dial still counts in strangeDials for strangePause,
 // which limits the rate of failed dials.
-func (n *Net) visit(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) error {
+func (n *Net) dialStranger(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) error {
 	if len(addrs) == 0 {
 		return errors.New("the peer has announced no address")
 	}

@@ -34,8 +34,8 @@ func (i *inventor) say(to *Net, relay peer.ID, n int) (taken int) {
 		}
 		data, err := codec.Encode(m)
 		require.NoError(i.t, err)
-		if to.ads.validate(i.t.Context(), relay, message(author, 1, data)) == pubsub.ValidationAccept {
-			to.ads.heard(author, newEntry(author, m, time.Now()))
+		if to.announcer.validate(i.t.Context(), relay, message(author, 1, data)) == pubsub.ValidationAccept {
+			to.announcer.heard(author, newEntry(author, m, time.Now()))
 			taken++
 		}
 	}
@@ -57,8 +57,8 @@ func TestNewAuthorsAreBounded(t *testing.T) {
 	require.Equal(t, 100, i.say(a.net, b.net.id, 100), "through a member")
 
 	later := time.Now().Add(time.Hour)
-	a.net.ads.forget(later)
-	for _, kept := range []int{len(a.net.ads.sequences.last), len(a.net.ads.rates.of), len(a.net.ads.relays.of)} {
+	a.net.announcer.forget(later)
+	for _, kept := range []int{len(a.net.announcer.sequences.last), len(a.net.announcer.rates.of), len(a.net.announcer.relays.of)} {
 		require.Zero(t, kept)
 	}
 }

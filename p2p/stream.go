@@ -54,17 +54,17 @@ func newStream(s network.Stream, g *Group, b *bond) *stream {
 // with us, Read ends our bond too, so that the keeper makes a new one.
 func (s *stream) Read(p []byte) (int, error) {
 	n, err := s.r.Read(p)
-	s.heed(err)
+	s.checkReset(err)
 	return n, err
 }
 
 func (s *stream) Write(p []byte) (int, error) {
 	n, err := s.Stream.Write(p)
-	s.heed(err)
+	s.checkReset(err)
 	return n, err
 }
 
-func (s *stream) heed(err error) {
+func (s *stream) checkReset(err error) {
 	if err == nil {
 		return
 	}
@@ -115,7 +115,7 @@ func keep(buf []byte) []byte {
 // with the first byte, for which next waits for ever.
 func (s *stream) next(one ...codec.Message) (codec.Message, error) {
 	if _, err := s.r.Peek(1); err != nil {
-		s.heed(err)
+		s.checkReset(err)
 		return nil, err
 	}
 	_ = s.SetReadDeadline(time.Now().Add(s.group.net.wait.frame))
@@ -190,16 +190,16 @@ func (g *Group) openOn(ctx context.Context, p peer.ID, proto protocol.ID) (netwo
 	return s, nil
 }
 
-func (g *Group) opening() *codec.Open {
+func (g *Group) newOpen() *codec.Open {
 	return &codec.Open{Group: g.id, Log: g.cfg.Log(), Nonce: rand.Uint64()}
 }
 
 // server serves a stream. If it returns a code, the stream is reset with it.
 type server func(network.Stream) network.StreamErrorCode
 
-// bonded returns the server of a group protocol, for streams that bonded peers open.
+// groupServer returns the server of a group protocol, for streams that bonded peers open.
 // handle gets the first frame. The raft ids in it are 0 unless it is a RaftOpen.
-func (n *Net) bonded(handle func(*stream, codec.RaftOpen) network.StreamErrorCode) server {
+func (n *Net) groupServer(handle func(*stream, codec.RaftOpen) network.StreamErrorCode) server {
 	return func(s network.Stream) network.StreamErrorCode {
 		p := s.Conn().RemotePeer()
 		if !n.linked(p, func(l *link) bool { return l.bonded() || l.attempt != nil }) {
@@ -242,9 +242,9 @@ func readOpen(s network.Stream) (open codec.RaftOpen, err error) {
 	return codec.RaftOpen{Group: m.Group, Log: m.Log}, err
 }
 
-// alone makes st the only stream of its protocol from its peer, and resets an
+// replaceStream makes st the only stream of its protocol from its peer, and resets an
 // older one. release must be called when st is done.
-func (g *Group) alone(st *stream) (release func()) {
+func (g *Group) replaceStream(st *stream) (release func()) {
 	proto := st.Protocol()
 	g.mu.Lock()
 	l := g.link(st.bond.peer)

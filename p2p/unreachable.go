@@ -43,7 +43,7 @@ func (g *Group) Unreachable() []status.UnreachablePeer {
 	var out []status.UnreachablePeer
 	for _, l := range g.links {
 		reason := l.failing.reason
-		if l.bond != nil && g.net.alive.silent(l.peer) {
+		if l.bond != nil && g.net.liveness.silent(l.peer) {
 			reason = errSilent.Error()
 		} else if l.bond != nil {
 			continue
@@ -269,11 +269,11 @@ func (g *Group) refuse(p peer.ID, err error) {
 	}
 	now := time.Now()
 	r.Err, r.At = fmt.Errorf("peer %s: %w", p, err), now
-	duplicate, passes := errors.AsType[*DuplicateError](err) // it ends when one of the two processes stops
-	if !passes && now.After(r.until) {
+	duplicate, temporary := errors.AsType[*DuplicateError](err) // it ends when one of the two processes stops
+	if !temporary && now.After(r.until) {
 		r.until = now.Add(r.waits.wait())
 	}
-	if reason := err.Error(); (r.reason != reason || passes && duplicate.Proved) && g.reports.Allow() {
+	if reason := err.Error(); (r.reason != reason || temporary && duplicate.Proved) && g.reports.Allow() {
 		r.reason = reason
 		g.net.bonds.refused.add(refusedField(err), 1)
 		cause := r.Err
