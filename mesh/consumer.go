@@ -152,11 +152,11 @@ func (c *consumer) manage(ctx context.Context) {
 		if changed == nil {
 			return
 		}
-		c.part(sources, peers)
+		c.leaveLinks(sources, peers)
 		select {
 		case <-changed:
 		case <-c.again:
-		case <-time.After(c.join(sources, peers)):
+		case <-time.After(c.joinLinks(sources, peers)):
 		case <-ctx.Done():
 			return
 		}
@@ -171,10 +171,10 @@ func ids(peers []Peer) map[codec.PeerID]bool {
 	return out
 }
 
-// part leaves the links of producers that are not admitted any more. It also leaves a link
+// leaveLinks leaves the links of producers that are not admitted any more. It also leaves a link
 // whose connection has ended if the producer is gone, or if another one can replace it. It
 // leaves a silent producer if another one can replace that.
-func (c *consumer) part(sources map[codec.PeerID]*source, producers []Peer) {
+func (c *consumer) leaveLinks(sources map[codec.PeerID]*source, producers []Peer) {
 	announced := ids(producers)
 	peers, _ := c.host.Lookup("")
 	admitted := ids(peers)
@@ -186,7 +186,7 @@ func (c *consumer) part(sources map[codec.PeerID]*source, producers []Peer) {
 		spare = spare || c.most > 0 && !p.Silent && (sources[p.ID] == nil || sources[p.ID].reader == nil)
 	}
 	for id, src := range sources {
-		if r := src.reader; r != nil && (spare && silent[id] || known[id] && !admitted[id] || (!known[id] || c.most > 0) && r.link.over(r)) {
+		if r := src.reader; r != nil && (spare && silent[id] || known[id] && !admitted[id] || (!known[id] || c.most > 0) && r.link.drained(r)) {
 			c.host.Shared().leave(r)
 			src.reader, src.retry = nil, time.Now().Add(pause)
 		}
@@ -196,8 +196,8 @@ func (c *consumer) part(sources map[codec.PeerID]*source, producers []Peer) {
 	}
 }
 
-// join joins the links of producers, the nearest first. It returns when to call it again.
-func (c *consumer) join(sources map[codec.PeerID]*source, peers []Peer) (wait time.Duration) {
+// joinLinks joins the links of producers, the nearest first. It returns when to call it again.
+func (c *consumer) joinLinks(sources map[codec.PeerID]*source, peers []Peer) (wait time.Duration) {
 	joined := 0
 	for _, src := range sources {
 		if src.reader != nil {

@@ -162,7 +162,7 @@ func call(ctx context.Context, h Host, service string, argument []byte, yield fu
 			return errClosed
 		}
 		mistyped := 0
-		for _, p := range spread(answering(peers)) {
+		for _, p := range shuffleNearest(withoutSilent(peers)) {
 			if ctx.Err() != nil {
 				break
 			}
@@ -209,8 +209,8 @@ func call(ctx context.Context, h Host, service string, argument []byte, yield fu
 
 const endLost = 100 // the connection failed after the argument was sent
 
-// answering returns the peers that are not silent, or all if there is no other.
-func answering(peers []Peer) []Peer {
+// withoutSilent returns the peers that are not silent, or all if there is no other.
+func withoutSilent(peers []Peer) []Peer {
 	silent := func(p Peer) bool { return p.Silent }
 	if i := slices.IndexFunc(peers, silent); i > 0 { // silent peers are last
 		return peers[:i]
@@ -316,9 +316,9 @@ func (c *session) call(ctx context.Context, t target, argument []byte, yield fun
 	}
 }
 
-// spread shuffles the peers that are about as near as the nearest, and those whose distance
+// shuffleNearest shuffles the peers that are about as near as the nearest, and those whose distance
 // is unknown.
-func spread(peers []Peer) []Peer {
+func shuffleNearest(peers []Peer) []Peer {
 	if len(peers) < 2 {
 		return peers
 	}

@@ -122,7 +122,7 @@ func (l *link) run(ctx context.Context) {
 		if l.state == connected {
 			delay = 0
 		}
-		l.enter(failed)
+		l.setState(failed)
 		l.mu.Unlock()
 		delay = min(max(2*delay, 50*time.Millisecond), maxRetry)
 		select {
@@ -136,8 +136,8 @@ func (l *link) run(ctx context.Context) {
 	}
 }
 
-// enter changes the state. l.mu is held.
-func (l *link) enter(s linkState) {
+// setState changes the state. l.mu is held.
+func (l *link) setState(s linkState) {
 	l.state = s
 	l.changed.Broadcast()
 	for r := range l.readers {
@@ -154,7 +154,7 @@ func (l *link) receive(ctx context.Context) {
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	l.mu.Lock()
-	l.enter(connecting)
+	l.setState(connecting)
 	open, begin := appendFrame(nil, frameOpen, l.next, []byte(l.epoch)), l.buf.last()
 	l.mu.Unlock()
 	if _, err := conn.Write(open); err != nil {
@@ -224,7 +224,7 @@ func (l *link) add(n int) (want int) {
 					r.start, r.waits = appendFrame(nil, frameStart, f.n, f.body), false
 				}
 			}
-			l.enter(connected)
+			l.setState(connected)
 		case f.kind == frameItem && l.state == connected && f.n >= l.next && f.n+1 != 0:
 			l.next = f.n + 1
 		default:
@@ -313,8 +313,8 @@ func (l *link) skip(r *reader) (frames []byte) {
 	return frames
 }
 
-// over reports whether the connection has failed and r has taken all items.
-func (l *link) over(r *reader) bool {
+// drained reports whether the connection has failed and r has taken all items.
+func (l *link) drained(r *reader) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.state == failed && r.start == nil && r.at == l.buf.last()

@@ -203,7 +203,7 @@ func (s *Shared) give(t target, c *session) {
 			c.expiry.Reset(idleTime)
 		}
 	}
-	s.tidy(t, p)
+	s.dropIfEmpty(t, p)
 }
 
 // remove removes the idle connection at i.
@@ -214,8 +214,8 @@ func (p *pool) remove(i int) *session {
 	return c
 }
 
-// tidy forgets a pool without connections. s.mu is held.
-func (s *Shared) tidy(t target, p *pool) {
+// dropIfEmpty forgets a pool without connections. s.mu is held.
+func (s *Shared) dropIfEmpty(t target, p *pool) {
 	if p.taken == 0 && len(p.idle) == 0 {
 		delete(s.pools, t)
 	}
@@ -229,7 +229,7 @@ func (s *Shared) drop(t target) {
 		for len(p.idle) > 0 {
 			closeSoon(p.remove(len(p.idle) - 1))
 		}
-		s.tidy(t, p)
+		s.dropIfEmpty(t, p)
 	}
 }
 
@@ -240,7 +240,7 @@ func (s *Shared) expire(t target, c *session) {
 	if p := s.pools[t]; p != nil {
 		if i := slices.Index(p.idle, c); i >= 0 {
 			closeSoon(p.remove(i))
-			s.tidy(t, p)
+			s.dropIfEmpty(t, p)
 		}
 	}
 }
