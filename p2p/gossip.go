@@ -176,7 +176,7 @@ func (t *topic) serve(ctx context.Context, wg *sync.WaitGroup, heard func(*pubsu
 // topics. It allows topics of groups that are not open here. A peer announces a
 // subscription only once, and this node may open the group later.
 type filter struct {
-	connected func(peer.ID) bool // nil: all are
+	connected func(peer.ID) bool
 
 	mu sync.Mutex
 	of map[peer.ID]map[string]bool
@@ -209,7 +209,7 @@ func (f *filter) FilterIncomingSubscriptions(p peer.ID, subs []*pb.RPC_SubOpts) 
 	defer f.mu.Unlock()
 	// A message may be read after forget was called for its peer. If the peer is
 	// connected now, forget will be called again.
-	if f.connected != nil && !f.connected(p) {
+	if !f.connected(p) {
 		return nil, errGone
 	}
 	has := f.of[p]

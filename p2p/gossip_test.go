@@ -144,7 +144,7 @@ func idOf(t *testing.T, b byte) peer.ID {
 
 // Fault H4: subscriptions are limited to topics of ours, and in number.
 func TestSubscriptionFilter(t *testing.T) {
-	f := &filter{of: map[peer.ID]map[string]bool{}}
+	f := &filter{of: map[peer.ID]map[string]bool{}, connected: func(peer.ID) bool { return true }}
 	require.True(t, f.CanSubscribe(networkTopics+logID(1).String()))
 	require.True(t, f.CanSubscribe(groupTopics+logID(1).String()))
 	require.False(t, f.CanSubscribe(groupTopics+"main"))

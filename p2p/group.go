@@ -116,9 +116,6 @@ func newGroup(n *Net, cfg GroupConfig, keys []*derivedKey, speaks versions) *Gro
 	return g
 }
 
-// ID is the group's id.
-func (g *Group) ID() codec.GroupID { return g.id }
-
 // claims returns what we state in a bond: a proof without its MAC.
 func (g *Group) claims() codec.Proof {
 	c := codec.Proof{Log: g.cfg.Log(), Machine: g.cfg.Machine, Version: g.speaks.newest, Oldest: g.speaks.oldest}
