@@ -202,14 +202,17 @@ func (c *Cut) Over(h host.Host) host.Host {
 	c.host = h
 	c.mu.Unlock()
 	h.Network().Notify(&network.NotifyBundle{ConnectedF: func(_ network.Network, conn network.Conn) {
-		c.mu.Lock()
-		cut := c.from[conn.RemotePeer()]
-		c.mu.Unlock()
-		if cut {
-			_ = conn.Close() // it has no streams yet
+		if c.cuts(conn) {
+			_ = conn.Close() // it closes what it can
 		}
 	}})
 	return &streamWrapper{h, func(s network.Stream, _ bool) network.Stream { return &mutedStream{newHeldStream(s), c} }}
+}
+
+func (c *Cut) cuts(conn network.Conn) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.from[conn.RemotePeer()]
 }
 
 // From separates the node from exactly these peers: it closes their connections, old and
@@ -256,6 +259,9 @@ type mutedStream struct {
 // passes meanwhile: a reader then resets the stream.
 func (s *mutedStream) Read(p []byte) (int, error) {
 	n, err := s.Stream.Read(p)
+	if s.cut.cuts(s.Conn()) { // a new connection can be used for a moment before it is closed
+		return 0, network.ErrReset
+	}
 	if late := s.await(&s.read, s.muted); late != nil {
 		return 0, late
 	}
