@@ -110,12 +110,7 @@ func (n *Net) foundPeer(id, gone peer.ID) {
 	}
 	for _, g := range n.openGroups() {
 		if id != n.id {
-			g.want(id, func(l *link) {
-				if l.bond != nil && !l.bootstrap {
-					g.endLocked(l) // the next one tells the Handler that this is a bootstrap peer
-				}
-				l.bootstrap, l.addrs = true, addrs
-			})
+			g.wantBootstrap(id, addrs)
 		}
 		g.mu.Lock()
 		if l := g.links[gone]; l != nil {
@@ -123,6 +118,16 @@ func (n *Net) foundPeer(id, gone peer.ID) {
 		}
 		g.mu.Unlock()
 	}
+}
+
+// wantBootstrap bonds with a bootstrap peer.
+func (g *Group) wantBootstrap(p peer.ID, addrs []ma.Multiaddr) {
+	g.want(p, func(l *link) {
+		if l.bond != nil && !l.bootstrap {
+			g.endLocked(l) // the next one tells the Handler that this is a bootstrap peer
+		}
+		l.bootstrap, l.addrs = true, addrs
+	})
 }
 
 // keepAddrs makes the host remember a bootstrap peer.

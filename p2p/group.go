@@ -73,9 +73,8 @@ func (n *Net) openGroup(cfg GroupConfig, speaks versions) (*Group, error) {
 	}
 	n.opening.Lock()
 	defer n.opening.Unlock()
-	g := newGroup(n, cfg, keys, speaks)
 	n.mu.Lock()
-	closed, open := n.closed, n.groups[g.id] != nil
+	closed, open := n.closed, n.groups[codec.GroupIDOf(n.network, cfg.Name)] != nil
 	n.mu.Unlock()
 	if closed {
 		return nil, ErrClosed
@@ -83,6 +82,7 @@ func (n *Net) openGroup(cfg GroupConfig, speaks versions) (*Group, error) {
 	if open {
 		return nil, fmt.Errorf("group %q is open already", cfg.Name)
 	}
+	g := newGroup(n, cfg, keys, speaks)
 	topic, err := newGroupTopic(g)
 	if err != nil {
 		g.cancel()
@@ -95,7 +95,7 @@ func (n *Net) openGroup(cfg GroupConfig, speaks versions) (*Group, error) {
 	n.groups[g.id] = g
 	n.mu.Unlock()
 	for p, addrs := range n.bootstrap.peers(n.id) {
-		g.want(p, func(l *link) { l.bootstrap, l.addrs = true, addrs })
+		g.wantBootstrap(p, addrs)
 	}
 	n.announcer.announceNow()
 	return g, nil
