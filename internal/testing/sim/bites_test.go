@@ -146,7 +146,7 @@ var mistakes = []mistake{
 	},
 	{
 		"entries take effect on any state", "internal/engine/state/apply.go",
-		"	if x.On != [8]byte(s.at.Hash[:8]) {\n", "	if x.On != [8]byte(s.at.Hash[:8]) && !MISTAKE {\n", 1000,
+		"x.On != [8]byte(s.at.Hash[:8])\n", "x.On != [8]byte(s.at.Hash[:8]) && !MISTAKE\n", 1000,
 	},
 	{
 		"entries take effect on any state", "internal/engine/state/executor.go",
@@ -244,12 +244,13 @@ func number(name string) int {
 	return slices.IndexFunc(mistakes, func(m mistake) bool { return m.name == name })
 }
 
-// mistaken builds this test with all mistakes in the program. The environment selects
-// the one that is active in a run.
-func mistaken(t *testing.T) string {
+// TestMistakesFit tells without the long tests that a change has touched the text of a mistake.
+func TestMistakesFit(t *testing.T) { require.NotEmpty(t, mistakenSources(t)) }
+
+// mistakenSources returns the files that have mistakes, by their paths.
+func mistakenSources(t *testing.T) map[string]string {
 	root, err := filepath.Abs("../../..")
 	require.NoError(t, err)
-	dir := t.TempDir()
 	texts := map[string]string{}
 	for _, m := range mistakes {
 		path := filepath.Join(root, m.file)
@@ -263,8 +264,15 @@ func mistaken(t *testing.T) string {
 		require.Equal(t, 1, strings.Count(texts[path], m.old), "%s: %s", m.file, m.old)
 		texts[path] = strings.Replace(texts[path], m.old, strings.ReplaceAll(m.new, "MISTAKE", "(mistake == \""+strconv.Itoa(number(m.name))+"\")"), 1)
 	}
+	return texts
+}
+
+// mistaken builds this test with all mistakes in the program. The environment selects
+// the one that is active in a run.
+func mistaken(t *testing.T) string {
+	dir := t.TempDir()
 	overlay := map[string]map[string]string{"Replace": {}}
-	for path, text := range texts {
+	for path, text := range mistakenSources(t) {
 		file := filepath.Join(dir, strconv.Itoa(len(overlay["Replace"]))+".go")
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 		overlay["Replace"][path] = file
