@@ -48,6 +48,7 @@ type Group struct {
 	compared atomic.Pointer[Comparison] // the last one; nil: there was none
 
 	closeErr error // set before done is closed
+	stopped  bool  // it has given its name up; node.mu guards it
 }
 
 // A founder looks for a group that exists already: for foundingWait at least, and until each peer has answered, or has
@@ -278,7 +279,7 @@ func (g *Group) rebond() {
 func (g *Group) closeAfterActors() {
 	<-g.actors.Done()
 	g.closeErr = errors.Join(g.net.Close(), g.member.Close())
-	g.node.forget(g.cfg.Name)
+	g.node.stopped(g)
 	close(g.done)
 }
 

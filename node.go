@@ -184,13 +184,21 @@ func (n *Node) put(name string, g *Group) error {
 	if n.closed {
 		return ErrClosed
 	}
-	if other, reserved := n.groups[name]; reserved && other == nil {
+	if !g.stopped {
 		n.groups[name] = g
 	}
 	return nil
 }
 
-// forget frees a group's name.
+// stopped frees the name of a group that has stopped.
+func (n *Node) stopped(g *Group) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	g.stopped = true
+	delete(n.groups, g.cfg.Name)
+}
+
+// forget frees the name of a group that could not be opened.
 func (n *Node) forget(name string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
