@@ -259,11 +259,11 @@ type mutedStream struct {
 // passes meanwhile: a reader then resets the stream.
 func (s *mutedStream) Read(p []byte) (int, error) {
 	n, err := s.Stream.Read(p)
-	if s.cut.cuts(s.Conn()) { // a new connection can be used for a moment before it is closed
-		return 0, network.ErrReset
-	}
 	if late := s.await(&s.read, s.muted); late != nil {
 		return 0, late
+	}
+	if s.cut.cuts(s.Conn()) { // a new connection can be used for a moment before it is closed
+		return 0, network.ErrReset
 	}
 	return n, err
 }
