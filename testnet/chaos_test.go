@@ -213,14 +213,11 @@ func (c *chaos) bars() {
 	if *minutes < 1 {
 		return
 	}
-	least := func(perMinute int) int { return int(float64(perMinute) * *minutes) }
-	for _, kind := range actionKinds {
-		if n := least(leastPerMinute[kind]); c.nemesis.count[kind] < n {
-			c.expect(false, kind, "%d, of at least %d", c.nemesis.count[kind], n)
-		}
+	for _, kind := range c.nemesis.tooRare() {
+		c.expect(false, kind, "%d, of at least %d", c.nemesis.count[kind], inRun(leastPerMinute[kind]))
 	}
 	acks := c.clients.acked()
-	c.expect(acks >= least(leastAcks), "writes acknowledged", "%d, of at least %d", acks, least(leastAcks))
+	c.expect(acks >= inRun(leastAcks), "writes acknowledged", "%d, of at least %d", acks, inRun(leastAcks))
 	median := quantile(c.nemesis.gaps(), 0.5)
 	c.expect(median < medianGone, "median failover", "%v, below %v", median.Round(time.Millisecond), medianGone)
 }

@@ -34,6 +34,7 @@ type nemesis struct {
 	unclean   []string        // nodes that did not stop cleanly, with the cause
 	size      int             // number of members, without pending changes
 	added     int
+	extended  int             // how often goesOn has added time
 	stopped   <-chan struct{} // closed when the run is interrupted
 }
 
@@ -70,11 +71,11 @@ func (n *nemesis) deck() []func() {
 
 // run plays decks until the time is over, and then mends everything.
 func (n *nemesis) run() {
-	for n.left() > 0 {
+	for n.goesOn() {
 		deck := n.deck()
 		n.rng.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
 		for _, card := range deck {
-			if n.left() <= 0 {
+			if !n.goesOn() {
 				break
 			}
 			card()
@@ -85,6 +86,29 @@ func (n *nemesis) run() {
 	}
 	n.mend()
 }
+
+// goesOn reports whether there is time for another action. A short run may end before its deck, so it gets up to a
+// minute more while an action was too rare.
+func (n *nemesis) goesOn() bool {
+	if n.left() <= 0 && n.extended < 4 && len(n.tooRare()) > 0 {
+		n.extended++
+		n.until = time.Now().Add(15 * time.Second)
+	}
+	return n.left() > 0
+}
+
+// tooRare returns the kinds of actions that have not reached their minimum.
+func (n *nemesis) tooRare() (kinds []string) {
+	for _, kind := range actionKinds {
+		if n.count[kind] < inRun(leastPerMinute[kind]) {
+			kinds = append(kinds, kind)
+		}
+	}
+	return kinds
+}
+
+// inRun returns the number for the whole run of something that happens so often in a minute.
+func inRun(perMinute int) int { return int(float64(perMinute) * *minutes) }
 
 // left is the time that is left: none once the run is interrupted.
 func (n *nemesis) left() time.Duration {
