@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/logmesh/logmesh/internal/engine/datadir"
@@ -53,14 +52,8 @@ func loadIdentity(dir string) ([]byte, error) {
 	return seed, nil
 }
 
-// hasGroups reports whether a node's directory has groups.
-func hasGroups(dir string) bool {
-	groups, _ := os.ReadDir(filepath.Join(dir, groupdir.GroupsDir)) // a new directory lacks it
-	return len(groups) > 0
-}
-
 func newIdentity(dir, path string) ([]byte, error) {
-	if hasGroups(dir) {
+	if groupdir.HasGroups(dir) {
 		return nil, fmt.Errorf("%s is missing, but %s holds the groups of the node it belonged to; put the file back, or start with an empty directory", path, dir)
 	}
 	if err := datadir.Make(dir); err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/datadir"
+	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/ops/metrics"
 	"github.com/logmesh/logmesh/internal/testing/seam"
 	"github.com/logmesh/logmesh/p2p"
@@ -62,7 +63,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cfg.Data == "" || !hasGroups(cfg.Data) {
+	if cfg.Data == "" || !groupdir.HasGroups(cfg.Data) {
 		if err := checkNew("network", cfg.Network, len(tickets) > 0); err != nil {
 			return nil, err
 		}

@@ -47,6 +47,12 @@ func Path(data, group string) string {
 	return filepath.Join(groups, plain)
 }
 
+// HasGroups reports whether the node of a data directory has taken part in a group.
+func HasGroups(data string) bool {
+	entries, _ := os.ReadDir(filepath.Join(data, GroupsDir)) // a new directory lacks it
+	return len(entries) > 0
+}
+
 // isLegacyDots reports whether an older version put the ledger of the group . or .. into
 // the directory of that name.
 func isLegacyDots(groups, group string) bool {

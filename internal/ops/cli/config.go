@@ -20,6 +20,7 @@ import (
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/text"
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/api/transport"
@@ -157,7 +158,7 @@ func (a *app) checkData(dir string) error {
 
 // noGroup reports whether the directory neither has a group nor will get one.
 func (a *app) noGroup(dir string) bool {
-	return len(a.flags.join) == 0 && !a.flags.member.Found && !a.flags.node.MDNS && !holdsAnyGroup(dir)
+	return len(a.flags.join) == 0 && !a.flags.member.Found && !a.flags.node.MDNS && !groupdir.HasGroups(dir)
 }
 
 // checkKeyFile checks the group key where it is known already.

@@ -87,12 +87,6 @@ func (d *dataDir) removeNodeFile() error {
 	return err
 }
 
-// holdsAnyGroup reports whether the node of a data directory took part in a group before.
-func holdsAnyGroup(dir string) bool {
-	entries, err := os.ReadDir(filepath.Join(dir, groupdir.GroupsDir))
-	return err == nil && len(entries) > 0
-}
-
 // nothingToRun returns the error for a start without a group. It names the flags
 // that help.
 func nothingToRun(dir string) error {
@@ -203,7 +197,7 @@ func holdsGroup(dir, group string) bool {
 func (p *plan) loadMembership(roleSaid bool) error {
 	m, path := readMembership(p.node.Data), filepath.Join(p.node.Data, membershipFileName)
 	if known := p.node.Network != "" && p.group.Name != ""; m == (membership{}) && !known && exists(path) &&
-		holdsAnyGroup(p.node.Data) && !holdsGroup(p.node.Data, cmp.Or(p.group.Name, logmesh.DefaultGroup)) {
+		groupdir.HasGroups(p.node.Data) && !holdsGroup(p.node.Data, cmp.Or(p.group.Name, logmesh.DefaultGroup)) {
 		return hinted(usagef("%s is damaged: it has the names of the network and the group", path), "give them with --network and --group")
 	}
 	p.node.Network = cmp.Or(p.node.Network, m.Network, logmesh.DefaultNetwork)

@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/text"
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/config"
@@ -87,7 +88,7 @@ func (p *plan) checkNames(t *config.Table) error {
 		}
 	}
 	m := readMembership(p.node.Data)
-	check("network", p.flags.network, holdsAnyGroup(p.node.Data) && (m.Network == "" || m.Network == p.flags.network))
+	check("network", p.flags.network, groupdir.HasGroups(p.node.Data) && (m.Network == "" || m.Network == p.flags.network))
 	check("group", p.flags.group, holdsGroup(p.node.Data, p.flags.group))
 	return errors.Join(wrong...)
 }
