@@ -133,7 +133,11 @@ func assemble(cfg *Config) (*node, error) {
 		return nil, err
 	}
 	bus := eventbus.NewBus()
-	opts := []swarm.Option{swarm.WithResourceManager(limits), swarm.WithDialRanker(rankDials), swarm.WithMetrics(n.traffic)}
+	opts := []swarm.Option{
+		swarm.WithResourceManager(limits), swarm.WithDialRanker(rankDials), swarm.WithMetrics(n.traffic),
+		// After an outage, the detectors of black holes would refuse 99 of 100 dials to public IPv6 and UDP addresses.
+		swarm.WithIPv6BlackHoleSuccessCounter(nil), swarm.WithUDPBlackHoleSuccessCounter(nil),
+	}
 	if cfg.Metrics != nil {
 		bus = eventbus.NewBus(eventbus.WithMetricsTracer(eventbus.NewMetricsTracer(eventbus.WithRegisterer(cfg.Metrics))))
 		opts = append(opts, swarm.WithMetricsTracer(swarm.NewMetricsTracer(swarm.WithRegisterer(cfg.Metrics))))

@@ -8,11 +8,14 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	"github.com/libp2p/go-libp2p/p2p/transport/quicreuse"
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/quic-go/quic-go"
 	"github.com/stretchr/testify/require"
@@ -59,6 +62,27 @@ func TestDialAfterClose(t *testing.T) {
 	require.NoError(t, h.Close())
 	_, err = h.quic.TransportForDial("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9})
 	require.ErrorIs(t, err, net.ErrClosed)
+}
+
+// Each dial reaches the network, however many have failed. This host has no sockets.
+func TestDialsGoOnAfterAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		outage := errors.New("the network is down")
+		cfg := config(1)
+		cfg.QUIC = []quicreuse.Option{
+			quicreuse.OverrideSourceIPSelector(func() (quicreuse.SourceIPSelector, error) { return nil, outage }),
+			quicreuse.OverrideListenUDP(func(string, *net.UDPAddr) (net.PacketConn, error) { return nil, outage }),
+		}
+		h, err := assemble(&cfg)
+		require.NoError(t, err)
+		defer h.Close()
+		other := peer.AddrInfo{ID: idOf(t, 2), Addrs: []ma.Multiaddr{ma.StringCast("/ip6/3fff::1/udp/4001/quic-v1")}} // RFC 9637
+		for range 300 {
+			time.Sleep(time.Second)
+			h.Network().(*swarm.Swarm).Backoff().Clear(other.ID)
+			require.ErrorIs(t, h.Connect(t.Context(), other), outage)
+		}
+	})
 }
 
 func TestParsePeer(t *testing.T) {
