@@ -42,8 +42,8 @@ const (
 // A silent peer keeps its connections and bonds, because it may only be slow. But a node
 // that can choose asks another peer.
 type liveness struct {
-	pinging   sync.Map     // ids of the connections with a ping that has no answer yet
-	busyUntil atomic.Int64 // Unix time in ns; see lateness
+	pinging sync.Map                  // ids of the connections with a ping that has no answer yet
+	lateAt  atomic.Pointer[time.Time] // of the last check that ran too late; see lateness
 
 	mu    sync.Mutex
 	peers map[peer.ID]*vitals
@@ -68,7 +68,10 @@ var errSilent = errors.New("it no longer answers; its process may be suspended, 
 func newLiveness() *liveness { return &liveness{peers: map[peer.ID]*vitals{}} }
 
 // busy reports whether the processor has too much work.
-func (l *liveness) busy() bool { return time.Now().UnixNano() < l.busyUntil.Load() }
+func (l *liveness) busy() bool {
+	at := l.lateAt.Load()
+	return at != nil && time.Since(*at) < busyFor
+}
 
 // of returns the vitals of a peer, and makes them if there are none. l.mu is held.
 func (l *liveness) of(p peer.ID) *vitals {
@@ -197,7 +200,7 @@ func (n *Net) watchPeers() {
 		passed := now.Sub(last)
 		late := passed > 2*checkEvery // this process was slow, and answers may still wait to be read
 		if passed > checkEvery+lateness {
-			n.liveness.busyUntil.Store(now.Add(busyFor).UnixNano())
+			n.liveness.lateAt.Store(&now)
 		}
 		last = now
 		if !late && n.liveness.check(n.received) {
