@@ -44,7 +44,7 @@ type announcer struct {
 func newAnnouncer(n *Net) (*announcer, error) {
 	a := &announcer{
 		net: n, again: make(chan struct{}, 1), joined: make(chan struct{}, 1),
-		sequences: newSequences(), rates: newBuckets(authorRate, authorBurst),
+		sequences: newSequences(n.connectedAt), rates: newBuckets(authorRate, authorBurst),
 		relays: newBuckets(relayPerSec, relayAtOnce), strangers: rate.NewLimiter(authorsPerSec, authorsAtOnce),
 		plain: newCrowdLimit(), plainStrangers: newCrowdLimit(),
 	}
@@ -176,7 +176,7 @@ func (a *announcer) validate(_ context.Context, relay peer.ID, msg *pubsub.Messa
 	if author == a.net.id {
 		return pubsub.ValidationAccept
 	}
-	if !a.admitAuthor(author, relay) || !a.sequences.advance(author, m.Seq) || !a.rates.take(author) {
+	if !a.admitAuthor(author, relay) || !a.sequences.advance(author, relay, m.Seq) || !a.rates.take(author) {
 		return pubsub.ValidationIgnore
 	}
 	e := newEntry(author, &m, time.Now())

@@ -37,5 +37,16 @@ func TestClocksAreBounded(t *testing.T) {
 		}
 	}
 	require.LessOrEqual(t, len(c.last), maxAuthors)
-	require.Len(t, c.last["same"], clockSamples)
+	require.Len(t, c.last["same"].late, clockSamples)
+}
+
+// A peer's clock was a year ahead, and is corrected while the peer runs. Its numbers go on from the wrong time.
+func TestCorrectedClockIsNotAhead(t *testing.T) {
+	var c clocks
+	now := time.UnixMicro(1_700_000_000_000_000)
+	wrong := uint64(now.AddDate(1, 0, 0).UnixMicro())
+	c.heard("p", wrong, now)
+	c.heard("p", wrong+1, now.Add(10*time.Second))
+	_, ok := c.skew("p")
+	require.False(t, ok)
 }

@@ -35,7 +35,7 @@ func heardOfMany(count int, now time.Time) *directory {
 func TestCrowdLimitsPlainAnnouncements(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &Net{nodes: heardOfMany(crowd, time.Now()), bootstrap: &bootstrap{}}
-		a := &announcer{net: n, sequences: newSequences(), rates: newBuckets(authorRate, authorBurst), plain: newCrowdLimit(), plainStrangers: newCrowdLimit()}
+		a := &announcer{net: n, sequences: newSequences(nil), rates: newBuckets(authorRate, authorBurst), plain: newCrowdLimit(), plainStrangers: newCrowdLimit()}
 		taken := func(m *codec.Announcement, before *codec.Announcement) (count int) {
 			for range 3 * crowdBurst {
 				_, key, err := crypto.GenerateEd25519Key(rand.Reader)

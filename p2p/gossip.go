@@ -236,6 +236,8 @@ func (f *filter) forget(p peer.ID) {
 // sequences remembers the last sequence number of each author. It prevents a
 // replay of messages that pubsub has forgotten.
 type sequences struct {
+	connectedAt func(peer.ID) time.Time
+
 	mu   sync.Mutex
 	last map[peer.ID]sequence
 }
@@ -245,7 +247,9 @@ type sequence struct {
 	heard  time.Time
 }
 
-func newSequences() *sequences { return &sequences{last: map[peer.ID]sequence{}} }
+func newSequences(connectedAt func(peer.ID) time.Time) *sequences {
+	return &sequences{connectedAt: connectedAt, last: map[peer.ID]sequence{}}
+}
 
 // has reports whether there was a recent message of an author.
 func (s *sequences) has(author peer.ID) bool {
@@ -255,14 +259,17 @@ func (s *sequences) has(author peer.ID) bool {
 	return ok
 }
 
-// advance records number. It reports whether number is above the author's last one,
-// or the author has been quiet for authorQuiet.
-func (s *sequences) advance(author peer.ID, number uint64) bool {
+// advance records number. It reports whether number is above the author's last one, or the author has been quiet
+// for authorQuiet.
+//
+// Numbers begin at the author's wall clock, so they can be lower after a restart. Any number counts if the author
+// itself delivers it on a new connection. From another relay it may be a replay.
+func (s *sequences) advance(author, relay peer.ID, number uint64) bool {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	last, ok := s.last[author]
-	if ok && number <= last.number && now.Sub(last.heard) < authorQuiet {
+	if ok && number <= last.number && now.Sub(last.heard) < authorQuiet && (relay != author || !s.connectedAt(author).After(last.heard)) {
 		return false
 	}
 	if !ok && len(s.last) >= maxAuthors {

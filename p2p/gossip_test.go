@@ -131,6 +131,21 @@ func TestAnnouncementValidator(t *testing.T) {
 	require.Greater(t, ignored, authorBurst, "too many")
 }
 
+// A node restarts, and its wall clock is behind that of its last run. Its messages count at once, unless they may be replays.
+func TestRestartWithEarlierClock(t *testing.T) {
+	t.Parallel()
+	a, author, relay := start(t, 1, nil), idOf(t, 2), idOf(t, 3)
+	s := newSequences(a.net.connectedAt)
+	require.True(t, s.advance(author, author, 1000))
+	require.False(t, s.advance(author, author, 5), "there is no new connection")
+	bonded(t, a, start(t, 2, nil, a))
+	s.last[author] = sequence{1000, a.net.connectedAt(author).Add(-time.Millisecond)}
+	require.False(t, s.advance(author, relay, 5), "another peer relays it")
+	require.True(t, s.advance(author, author, 5))
+	require.False(t, s.advance(author, author, 4), "the connection is not new any more")
+	require.True(t, s.advance(author, relay, 6))
+}
+
 func message(author peer.ID, seq byte, data []byte) *pubsub.Message {
 	return &pubsub.Message{Message: &pb.Message{From: []byte(author), Seqno: []byte{seq}, Data: data}}
 }
@@ -170,9 +185,9 @@ func TestSubscriptionFilter(t *testing.T) {
 }
 
 func TestSequencesAreBounded(t *testing.T) {
-	s := newSequences()
+	s := newSequences(nil)
 	for i := range maxAuthors + 100 {
-		require.True(t, s.advance(peer.ID(rune(i)), 1))
+		require.True(t, s.advance(peer.ID(rune(i)), "relay", 1))
 	}
 	require.LessOrEqual(t, len(s.last), maxAuthors)
 }

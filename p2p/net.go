@@ -301,6 +301,16 @@ func (n *Net) connected(p peer.ID) bool {
 	return n.host.Network().Connectedness(p) == network.Connected
 }
 
+// connectedAt returns when the newest connection to a peer was opened. It is zero if there is none.
+func (n *Net) connectedAt(p peer.ID) (at time.Time) {
+	for _, c := range n.host.Network().ConnsToPeer(p) {
+		if opened := c.Stat().Opened; opened.After(at) {
+			at = opened
+		}
+	}
+	return at
+}
+
 // onConnect handles a new connection.
 func (n *Net) onConnect(_ network.Network, c network.Conn) {
 	n.nodes.connected(c.RemotePeer())

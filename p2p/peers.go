@@ -81,18 +81,32 @@ const clockSamples = 4
 // skew plus the delay, so the smallest difference is the best estimate.
 type clocks struct {
 	mu   sync.Mutex
-	last map[peer.ID][]time.Duration // from sending to receipt, newest last; reset when there are maxAuthors
+	last map[peer.ID]clock // reset when there are maxAuthors
 }
+
+// clock has the recent announcements of a peer.
+type clock struct {
+	seq  uint64          // of the newest one
+	late []time.Duration // from sending to receipt, newest last
+}
+
+// countStep is less than the time between two announcements, in microseconds. A node whose clock was set back
+// counts on from its last number, in smaller steps. Such numbers are no times.
+const countStep = 1000
 
 // heard records an announcement with sequence number seq that arrived at now.
 func (c *clocks) heard(p peer.ID, seq uint64, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.last == nil || c.last[p] == nil && len(c.last) >= maxAuthors {
-		c.last = map[peer.ID][]time.Duration{}
+	last, known := c.last[p]
+	if c.last == nil || !known && len(c.last) >= maxAuthors {
+		c.last = map[peer.ID]clock{}
 	}
-	late := append(c.last[p], time.Duration(now.UnixMicro()-int64(seq))*time.Microsecond) //nolint:gosec // a number that is no time gives a skew that no clock has
-	c.last[p] = late[max(0, len(late)-clockSamples):]
+	late := append(last.late, time.Duration(now.UnixMicro()-int64(seq))*time.Microsecond) //nolint:gosec // a number that is no time gives a skew that no clock has
+	if seq > last.seq && seq-last.seq < countStep {
+		late = nil
+	}
+	c.last[p] = clock{seq, late[max(0, len(late)-clockSamples):]}
 }
 
 // forget drops the samples of a peer.
@@ -104,13 +118,13 @@ func (c *clocks) forget(p peer.ID) {
 
 // skew returns how far the clock of p is ahead of ours, to within the time that gossip
 // needs. It is negative if the clock is behind. It is unknown before the first
-// announcement. If a running peer's clock is set back, the peer seems to be ahead until its
+// announcement. If a running peer's clock is set back, it is unknown until that
 // clock reaches the old time again.
 func (c *clocks) skew(p peer.ID) (ahead time.Duration, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.last[p]) == 0 {
+	if len(c.last[p].late) == 0 {
 		return 0, false
 	}
-	return -slices.Min(c.last[p]), true
+	return -slices.Min(c.last[p].late), true
 }

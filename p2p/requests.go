@@ -20,7 +20,7 @@ type groupTopic struct {
 }
 
 func newGroupTopic(g *Group) (*groupTopic, error) {
-	t := &groupTopic{group: g, sequences: newSequences(), requests: newCrowdLimit()}
+	t := &groupTopic{group: g, sequences: newSequences(g.net.connectedAt), requests: newCrowdLimit()}
 	var err error
 	if t.topic, err = g.net.gossip.join(groupTopics+g.id.String(), t.validate); err != nil {
 		return nil, err
@@ -56,7 +56,7 @@ func (g *Group) Broadcast(req codec.AvailabilityRequest) error {
 // author as requester. It ignores a message with another seal, because another
 // group with the same name and another key shares the topic. It rejects a message
 // that is sealed with our key but invalid, because its author is a broken member.
-func (t *groupTopic) validate(_ context.Context, _ peer.ID, msg *pubsub.Message) pubsub.ValidationResult {
+func (t *groupTopic) validate(_ context.Context, relay peer.ID, msg *pubsub.Message) pubsub.ValidationResult {
 	author := msg.GetFrom()
 	name := encodePeer(author)
 	plain, err := t.group.openSealed(msg.Data, boundTo(gossipLabel, t.group.id, name))
@@ -73,7 +73,7 @@ func (t *groupTopic) validate(_ context.Context, _ peer.ID, msg *pubsub.Message)
 	if author == t.group.net.id {
 		return pubsub.ValidationAccept
 	}
-	if !t.sequences.advance(author, gossipNumber(msg)) {
+	if !t.sequences.advance(author, relay, gossipNumber(msg)) {
 		return pubsub.ValidationIgnore
 	}
 	if t.group.net.nodes.count() > crowd && (!t.group.net.relaysInCrowd() || !t.requests.Allow()) {
