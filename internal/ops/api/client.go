@@ -4,22 +4,27 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/ops/api/transport"
+	"github.com/logmesh/logmesh/internal/ops/secret"
 )
 
 // NodeFileName is the name of a NodeFile in a data directory.
@@ -32,7 +37,7 @@ type NodeFile struct {
 	Network  string   `json:"network"`
 	Group    string   `json:"group"`
 	Addrs    []string `json:"addrs"`                // multiaddrs with /p2p
-	API      string   `json:"api"`                  // host:port
+	API      string   `json:"api"`                  // host:port, unix:PATH, or https://host:port
 	Instance string   `json:"instance,omitempty"`   // secret: the API proves with it that this run answers
 	Token    string   `json:"token_file,omitempty"` // absolute path of the file with the API's token
 	PID      int      `json:"pid"`                  // of the process
@@ -58,44 +63,59 @@ const maxConnections = 64
 // Client is a client of one node's API. Its errors are *Error. It is safe for
 // concurrent use.
 type Client struct {
-	addr     transport.Address
-	token    string // empty: none
-	instance string // the instance that the node must prove; empty: none
-	whenGone string // see WhenGone
-	http     *http.Client
+	addr      transport.Address
+	token     string // empty: none
+	instance  string // the instance that the node must prove; empty: none
+	whenGone  string // see WhenGone
+	transport *http.Transport
+	http      *http.Client
+	reached   atomic.Bool // see probe
 }
 
 // WhenGone sets what the user should do if no node listens at the address.
 func (c *Client) WhenGone(hint string) { c.whenGone = hint }
 
-// NewClient returns a client for the API at addr: host:port, unix:PATH, or a URL under
-// which a proxy serves the API. It does not connect.
+// NewClient returns a client for the API at addr: host:port, unix:PATH, or the URL of
+// the node or a proxy. It does not connect.
 func NewClient(addr string) (*Client, error) {
 	to, ok := transport.Parse(addr)
 	if !ok {
-		return nil, fail(CodeBadRequest, transport.AddressForms, "bad address %q", addr)
+		return nil, fail(CodeBadRequest, transport.AddressForms, "bad address %q", transport.Redact(addr))
 	}
 	c := &Client{addr: to}
 	// There is no proxy: the node is on this machine, or its port is forwarded.
-	c.http = transport.NewClient(&http.Transport{DialContext: c.dial, MaxIdleConnsPerHost: maxConnections, MaxConnsPerHost: maxConnections})
+	c.transport = &http.Transport{DialContext: c.dial, MaxIdleConnsPerHost: maxConnections, MaxConnsPerHost: maxConnections}
+	c.http = transport.NewClient(c.transport)
 	return c, nil
-}
-
-// dial connects to the node and verifies its instance.
-func (c *Client) dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	conn, err := c.addr.Dial(ctx, network, addr)
-	if err != nil || c.instance == "" {
-		return conn, err
-	}
-	if err := c.prove(conn); err != nil {
-		_ = conn.Close() // no request was sent
-		return nil, err
-	}
-	return conn, nil
 }
 
 // UseToken sets the token for all requests. Call it before the first request.
 func (c *Client) UseToken(token string) { c.token = token }
+
+// UseCAFile lets the client trust the certificates in a file, and not those of the system. The address host:port then means
+// https://host:port. A node that proves its instance needs no CA. Call UseCAFile after Expect, and before the first request.
+func (c *Client) UseCAFile(path string) error {
+	roots, err := transport.ReadCA(path)
+	if err == nil && c.instance == "" {
+		c.addr, c.transport.TLSClientConfig = c.addr.WithTLS(), &tls.Config{RootCAs: roots}
+	}
+	return err
+}
+
+// UsePasswordFile reads USER:PASSWORD for a proxy from a file that other users cannot read. It replaces a password in the
+// address. Call it before the first request.
+func (c *Client) UsePasswordFile(path string) error {
+	line, err := secret.ReadFile(path, maxToken)
+	if err != nil {
+		return fmt.Errorf("the proxy's password: %w", err)
+	}
+	user, password, ok := strings.Cut(line, ":")
+	if !ok || strings.Contains(line, "\n") {
+		return fmt.Errorf("the proxy's password: %s must have one line, USER:PASSWORD", path)
+	}
+	c.addr.User = url.UserPassword(user, password)
+	return nil
+}
 
 // ownToken returns the token of a client that can read the directory of the node, or an empty string.
 func (c *Client) ownToken() string {
@@ -105,7 +125,7 @@ func (c *Client) ownToken() string {
 	return directoryToken(c.instance)
 }
 
-// Addr returns the address of the API.
+// Addr returns the address of the API, without a password.
 func (c *Client) Addr() string { return c.addr.Name }
 
 // Close drops idle connections.
@@ -226,13 +246,18 @@ func (c *Client) do(ctx context.Context, r request) (answer, error) {
 		return a, fail(CodeTooLarge, "ask for fewer at once", "the answer has more than %d bytes", transport.MaxAnswer)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return a, c.statusError(resp.StatusCode, a.body)
+		return a, c.statusError(r, resp, a.body)
 	}
 	return a, nil
 }
 
 // send sends r, and returns when the answer begins.
 func (c *Client) send(ctx context.Context, r request) (*http.Response, error) {
+	if err := c.probe(ctx, r); err != nil {
+		return nil, err
+	}
+	var connected atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
 	query := url.Values{}
 	if r.query != nil {
 		query = r.query
@@ -244,18 +269,33 @@ func (c *Client) send(ctx context.Context, r request) (*http.Response, error) {
 	if err != nil {
 		return nil, fail(CodeBadRequest, "", "%v", err)
 	}
-	if token := cmp.Or(c.token, c.ownToken()); token != "" {
-		req.Header.Set("Authorization", "Bearer "+token)
-	}
+	c.addr.Authorize(req, cmp.Or(c.token, c.ownToken()))
 	if r.method == http.MethodPost {
 		req.Header.Set("Content-Type", "application/json")
 	}
 	maps.Copy(req.Header, r.header)
 	resp, err := c.http.Do(req)
 	if err != nil {
+		if !connected.Load() {
+			r.method = "" // nothing was sent, so it has failed as a read does
+		}
 		return nil, c.transportError(r, err)
 	}
 	return resp, nil
+}
+
+// probe asks a proxy for the node's sign of life before the first write. A proxy's 502 to a write does not say whether the
+// node got it. So a write is not sent while the node is down.
+func (c *Client) probe(ctx context.Context, r request) error {
+	if r.method == "" || c.instance != "" || !c.addr.IsURL() || c.reached.Load() {
+		return nil
+	}
+	_, err := c.do(ctx, request{path: "/livez"})
+	if errors.Is(err, &Error{Code: CodeUnreachable}) || errors.Is(err, &Error{Code: CodeTimeout}) {
+		return err
+	}
+	c.reached.Store(true)
+	return nil
 }
 
 // timeLeft returns the timeout for the node. It is a little shorter than the caller's,
@@ -274,9 +314,11 @@ func timeLeft(ctx context.Context) (time.Duration, bool) {
 func (c *Client) transportError(r request, err error) error {
 	var op *net.OpError
 	var coded *Error // from dial
-	switch {
+	switch failure := c.addr.TLSFailure(err); {
 	case errors.As(err, &coded):
 		return coded
+	case failure != nil:
+		return fail(Code(failure.Code), failure.Hint, "%s", failure.Message)
 	case errors.As(err, &op) && op.Op == "dial":
 		return fail(CodeUnreachable, cmp.Or(c.whenGone, "start one with `logmesh run`, or name it with --node ADDR or --data DIR"), "no node answers at %s: %v", c.addr.Name, op.Err)
 	case r.method != "":
@@ -306,10 +348,18 @@ func cause(err error) string {
 }
 
 // statusError returns the error of an answer whose status is not 200.
-func (c *Client) statusError(status int, body []byte) error {
-	e := new(Error)
-	if json.Unmarshal(body, e) != nil || e.Code == "" {
-		return fail(CodeInternal, "is it the API of a logmesh node?", "%s answered %d %s", c.addr.Name, status, http.StatusText(status))
+func (c *Client) statusError(r request, resp *http.Response, body []byte) error {
+	if e := new(Error); json.Unmarshal(body, e) == nil && e.Code != "" && e.Message != "" {
+		return e
 	}
-	return e
+	switch failure := c.addr.ProxyFailure(resp, body); {
+	case failure == nil:
+		return fail(CodeInternal, "is it the API of a logmesh node?", "%s answered %d %s", c.addr.Name, resp.StatusCode, http.StatusText(resp.StatusCode))
+	case failure.Forwarded && r.method != "":
+		e := asError(&logmesh.UnknownOutcomeError{Cause: errors.New(failure.Message)})
+		e.Hint = failure.Hint + "; " + e.Hint
+		return e
+	default:
+		return fail(Code(failure.Code), failure.Hint, "%s", failure.Message)
+	}
 }

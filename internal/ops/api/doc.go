@@ -4,8 +4,8 @@
 //
 // There are no user accounts. On loopback, every client may read and write. On a Unix
 // socket, only its owner may. On other addresses, clients need the token
-// (Authorization: Bearer TOKEN). /livez and the page, which asks for the token, need
-// none.
+// (Authorization: Bearer TOKEN). /livez, /readyz and the page, which asks for the token, need
+// none. With a Certificate, the server speaks TLS and HTTP/2.
 //
 // A key is the percent-decoded path after /v1/kv/. Slashes need no escape. Only a key of
 // dots (".", "a/../b") needs %2E, because HTTP clients resolve such paths themselves.

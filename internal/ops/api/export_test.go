@@ -1,4 +1,18 @@
 package api
 
+import (
+	"crypto/tls"
+	"log/slog"
+)
+
 // Statuses has the HTTP status of each code.
 var Statuses = statusOf
+
+// RereadEvery is the least time between two reads of a certificate's files.
+const RereadEvery = rereadEvery
+
+// Get returns the pair for a new connection.
+func (c *Certificate) Get(log *slog.Logger) *tls.Certificate { return c.get(log) }
+
+// LimitConnections lets the server have n connections. Only that limit refuses requests.
+func (s *Server) LimitConnections(n int) { s.most = n }

@@ -1,25 +1,15 @@
 package api
 
 import (
-	"bufio"
 	"cmp"
-	"context"
-	"crypto/hmac"
-	"crypto/rand"
-	"crypto/sha256"
-	"encoding/hex"
-	"errors"
-	"io"
 	"mime"
 	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/logmesh/logmesh/internal/ops/api/transport"
 )
@@ -55,7 +45,7 @@ func (g guard) check(r *http.Request) *Error {
 	}
 	page := g.fromAllowedPage(r)
 	for _, origin := range r.Header.Values("Origin") {
-		if !page && !g.sameOrigin(origin, r.Host) && !readsForItself(r) {
+		if !page && !g.sameOrigin(origin, r) && !readsForItself(r) {
 			return fail(CodeForbidden, hint+", or allow web pages that you trust with the setting http-origin (--http-origin ORIGIN)", "origin %q is not this node", origin)
 		}
 	}
@@ -72,11 +62,11 @@ func (g guard) check(r *http.Request) *Error {
 	return nil
 }
 
-// sameOrigin reports whether a page of that origin was loaded from host. The scheme
-// is http, or https where a proxy may stand in front.
-func (g guard) sameOrigin(origin, host string) bool {
-	proxied := g.anyHost || g.isProxy(hostOnly(host))
-	return strings.EqualFold(origin, "http://"+host) || proxied && strings.EqualFold(origin, "https://"+host)
+// sameOrigin reports whether a page of that origin was loaded from the request's host. The scheme
+// is http, or https with TLS and where a proxy may stand in front.
+func (g guard) sameOrigin(origin string, r *http.Request) bool {
+	secure := r.TLS != nil || g.anyHost || g.isProxy(hostOnly(r.Host))
+	return strings.EqualFold(origin, "http://"+r.Host) || secure && strings.EqualFold(origin, "https://"+r.Host)
 }
 
 // isProxy reports whether host is in the settings.
@@ -198,6 +188,17 @@ func (s *Server) withoutPrefix(r *http.Request) *http.Request {
 	return &out
 }
 
+// withSecondAuthorization returns the request with its token in Authorization, if a proxy's password had that header.
+func withSecondAuthorization(r *http.Request) *http.Request {
+	second := r.Header.Get(transport.SecondAuthorization)
+	if _, ok := bearerToken(r); ok || second == "" {
+		return r
+	}
+	r = r.Clone(r.Context())
+	r.Header.Set("Authorization", second)
+	return r
+}
+
 // hostOnly returns a Host header without its port and brackets.
 func hostOnly(hostport string) string {
 	if host, _, err := net.SplitHostPort(hostport); err == nil {
@@ -214,58 +215,4 @@ func isLocal(r *http.Request) bool {
 	}
 	ip, err := netip.ParseAddr(host)
 	return err == nil && ip.IsLoopback()
-}
-
-// After a crash, another process can get a node's port, while the node's directory
-// still has that address. So each run of a node has a random secret, its instance, in
-// its directory. A client first sends a random challenge to /livez on each connection,
-// and the server proves that it knows the instance. The instance itself is never sent,
-// and the token only after the proof.
-const (
-	challengeHeader = "Logmesh-Challenge"
-	proofHeader     = "Logmesh-Proof"
-)
-
-// NewInstance returns a random secret for one run of a node.
-func NewInstance() string { return rand.Text() }
-
-// proofOf returns the answer to a challenge.
-func proofOf(instance, challenge string) string { return hexMAC(instance, "logmesh api\n"+challenge) }
-
-// hexMAC returns the HMAC-SHA-256 of a message in hexadecimal.
-func hexMAC(key, message string) string {
-	mac := hmac.New(sha256.New, []byte(key))
-	_, _ = io.WriteString(mac, message) // a hash never fails
-	return hex.EncodeToString(mac.Sum(nil))
-}
-
-// Expect lets the client send requests only to the run of a node with this instance.
-// Empty means any. Call it before the first request.
-func (c *Client) Expect(instance string) { c.instance = instance }
-
-// prove returns an error unless the server on a new connection proves the expected
-// instance.
-func (c *Client) prove(conn net.Conn) error {
-	_ = conn.SetDeadline(time.Now().Add(defaultTimeout))
-	r, err := http.NewRequest(http.MethodHead, c.addr.Base+"/livez", http.NoBody)
-	if err != nil {
-		return err
-	}
-	challenge := rand.Text()
-	r.Header.Set(challengeHeader, challenge)
-	if err := r.Write(conn); err != nil {
-		return err
-	}
-	resp, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxHeader)), r)
-	if err == nil {
-		err = resp.Body.Close() // the answer to HEAD has no body
-	}
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return asError(context.DeadlineExceeded)
-	}
-	if err != nil || !hmac.Equal([]byte(resp.Header.Get(proofHeader)), []byte(proofOf(c.instance, challenge))) {
-		return fail(CodeUnreachable, "start the node again with `logmesh run`, or name another with --node ADDR",
-			"the node is not running: another process answers at its address %s", c.addr.Name)
-	}
-	return conn.SetDeadline(time.Time{})
 }

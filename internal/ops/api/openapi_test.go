@@ -455,7 +455,7 @@ func TestHead(t *testing.T) {
 }
 
 func open(path string) bool {
-	return path == "/livez" || path == "/" || strings.HasPrefix(path, "/assets/")
+	return path == "/livez" || path == "/readyz" || path == "/" || strings.HasPrefix(path, "/assets/")
 }
 
 // everywhere returns the requests with the same answer on every path: without the

@@ -41,6 +41,7 @@ type Node struct {
 	SetServeRate func(bytesPerSec int64) // 0: no limit
 	Verify       func(context.Context) (logmesh.Comparison, error)
 	Backup       func(context.Context, io.Writer) (logmesh.Backup, error)
+	Certificate  *Certificate // with which Serve speaks TLS and HTTP/2; nil: plain HTTP/1.1
 	Token        string       // required in requests; empty: none
 	AskToken     bool         // a token is required, also if Token is empty
 	Hosts        []string     // names of proxies, which a Host header may have
@@ -103,7 +104,8 @@ func NewServer(node Node, bound string) *Server {
 	}
 	s.ending, s.end = context.WithCancel(context.Background())
 	s.http = &http.Server{
-		Handler:           s,
+		Handler:           http.HandlerFunc(s.serveAccepted),
+		HTTP2:             http2Config(),
 		ReadHeaderTimeout: 10 * time.Second,
 		ReadTimeout:       bodyTimeout,
 		IdleTimeout:       transport.IdleTimeout,
@@ -117,10 +119,16 @@ func NewServer(node Node, bound string) *Server {
 
 // Serve handles requests on l until Close. Then it returns nil.
 func (s *Server) Serve(l net.Listener) error {
-	if err := s.http.Serve(newConnections(l, s.most)); !errors.Is(err, http.ErrServerClosed) {
-		return err
+	var err error
+	if s.node.Certificate != nil {
+		err = s.serveTLS(l)
+	} else {
+		err = s.http.Serve(newConnections(l, s.most))
 	}
-	return nil
+	if errors.Is(err, http.ErrServerClosed) {
+		return nil
+	}
+	return err
 }
 
 // Close stops the server. It ends streams at once. Other requests may finish until ctx
@@ -145,7 +153,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	maps.Copy(w.Header(), commonHeaders)
 	s.guard.allowPage(w, r)
-	defer connOf(r).waits(true) // until the client has read the rest of the answer
+	defer placeOf(r).waits(true) // until the client has read the rest of the answer
 	defer held.begin()
 	if err := s.serve(held, r); err != nil {
 		e := asError(err)
@@ -164,7 +172,10 @@ func (s *Server) serve(w *answerWriter, r *http.Request) error {
 	if s.guard.preflight(w, r) {
 		return nil
 	}
-	r, err := s.authorize(w, r)
+	r, err := s.authorize(w, withSecondAuthorization(r))
+	if err != nil && r.URL.Path == "/readyz" && slices.Contains(reading, r.Method) {
+		return s.readyzForStrangers(w)
+	}
 	if err != nil {
 		return err
 	}
@@ -196,7 +207,7 @@ func (s *Server) serve(w *answerWriter, r *http.Request) error {
 
 func (s *Server) livez(w http.ResponseWriter, r *http.Request, _ []byte) error {
 	if challenge := r.Header.Get(challengeHeader); challenge != "" {
-		w.Header().Set(proofHeader, proofOf(s.node.Instance, challenge))
+		w.Header().Set(proofHeader, proofOf(s.node.Instance, challenge, r.TLS))
 	}
 	return writeText(w, http.StatusOK, "ok")
 }
@@ -204,6 +215,15 @@ func (s *Server) livez(w http.ResponseWriter, r *http.Request, _ []byte) error {
 func (s *Server) readyz(w http.ResponseWriter, _ *http.Request, _ []byte) error {
 	if why := Unready(s.node.Status()); why != "" {
 		return writeText(w, http.StatusServiceUnavailable, why)
+	}
+	return writeText(w, http.StatusOK, "ok")
+}
+
+// readyzForStrangers answers a supervisor without a valid token. The reason can name members, so it is left out.
+func (s *Server) readyzForStrangers(w http.ResponseWriter) error {
+	w.Header().Del("WWW-Authenticate")
+	if Unready(s.node.Status()) != "" {
+		return writeText(w, http.StatusServiceUnavailable, "not ready")
 	}
 	return writeText(w, http.StatusOK, "ok")
 }

@@ -140,7 +140,8 @@ var errRevoked = errors.New("the token has ended")
 func (st *stream) flush() error {
 	defer st.buf.Reset()
 	st.silence.Reset(transport.AliveEvery)
-	_ = st.rc.SetWriteDeadline(time.Now().Add(st.takeTime)) // also for the end of the answer
+	_ = st.rc.SetWriteDeadline(time.Now().Add(st.takeTime)) // a test's connection may have none
+	defer st.rc.SetWriteDeadline(time.Time{})               //nolint:errcheck // with HTTP/2, a deadline also ends a stream that writes nothing
 	if st.revoked() {
 		return errRevoked
 	}
@@ -155,6 +156,7 @@ func (st *stream) close() {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	st.silence.Stop()
+	_ = st.rc.SetWriteDeadline(time.Now().Add(st.takeTime)) // for the end of the answer
 }
 
 // live sends a picture at once, and another one when something has changed, at most one
@@ -262,7 +264,7 @@ func (c *Client) open(ctx context.Context, r request, kind string) (io.ReadClose
 	}
 	defer resp.Body.Close() //nolint:errcheck // it is only read
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, transport.MaxAnswer))
-	return nil, c.statusError(resp.StatusCode, body)
+	return nil, c.statusError(r, resp, body)
 }
 
 func (c *Client) parse(data []byte, out any) error {

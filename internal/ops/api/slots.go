@@ -1,0 +1,188 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/logmesh/logmesh/internal/engine/text"
+)
+
+// These limits apply to the bodies of requests.
+const (
+	chunkBytes = 64 << 10         // a body up to this size needs no room
+	chunkTime  = 10 * time.Second // limit for each further chunk,
+	urgentTime = time.Second      // and the limit while other large bodies wait for room
+)
+
+// slots limits the number of requests and the memory that they use.
+type slots struct {
+	requests chan struct{} // has a token for each request that is handled or waits for that
+	active   chan struct{} // has a token for each request that is handled, and may read values
+	large    chan struct{} // has a token for each body above chunkBytes
+}
+
+// newSlots reserves an eighth of the connections for watchers, and another eighth for
+// requests that need no work, like /livez.
+func newSlots(connections int) slots {
+	return slots{
+		requests: make(chan struct{}, connections*3/4),
+		active:   make(chan struct{}, min(maxActive, connections/4)),
+		large:    make(chan struct{}, maxActive),
+	}
+}
+
+// readBody reads the whole body before the request is handled, so that a slow client
+// delays no other. Only bodies with values may be large. The result is never nil.
+func (s *Server) readBody(w *answerWriter, r *http.Request) ([]byte, error) {
+	if r.Body == http.NoBody {
+		return []byte{}, nil
+	}
+	control, client := http.NewResponseController(w), placeOf(r)
+	what, most := "request", int64(chunkBytes-1)
+	switch {
+	case strings.HasPrefix(r.URL.Path, kvPath):
+		what, most = "value", MaxValue
+	case r.URL.Path == "/v1/kv" || r.URL.Path == "/v1/transaction" || strings.HasPrefix(r.URL.Path, callPath):
+		most = 2 * MaxBatch // base64 and JSON are longer
+	}
+	from := http.MaxBytesReader(w.ResponseWriter, r.Body, most)
+	body := bytes.NewBuffer(make([]byte, 0, 2*bytes.MinRead))
+	defer client.busy()
+	defer client.setLarge(false)
+	for {
+		client.waits(false)
+		_ = control.SetReadDeadline(time.Now().Add(chunkTime)) // a test's connection may have none
+		_, err := io.CopyN(body, from, chunkBytes)
+		switch {
+		case errors.Is(err, io.EOF):
+			_ = control.SetReadDeadline(time.Time{}) // otherwise it would end the request while it is handled
+			return body.Bytes(), nil
+		case errors.As(err, new(*http.MaxBytesError)):
+			return nil, fail(CodeTooLarge, "split it, or keep it elsewhere and its address here", "the %s has more than %d bytes", what, most)
+		case err != nil:
+			return nil, fail(CodeBadRequest, "", "the %s did not arrive whole: %v", what, err)
+		}
+		if body.Len() == chunkBytes {
+			client.busy() // the client now waits for the node
+			if err := s.takeLarge(r.Context(), w, client); err != nil {
+				return nil, err
+			}
+		}
+	}
+}
+
+// takeLarge waits for room for a large body. It disconnects clients that have room and
+// send slowly, so that a few of them cannot keep out all others.
+func (s *Server) takeLarge(ctx context.Context, w *answerWriter, client *place) error {
+	ctx, cancel := context.WithTimeout(ctx, bodyTimeout)
+	defer cancel()
+	for {
+		soon, cancel := context.WithTimeout(ctx, urgentTime)
+		err := w.take(soon, s.slots.large)
+		cancel()
+		if err == nil {
+			client.setLarge(true)
+			return nil
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		client.of.closeSlow()
+	}
+}
+
+// limited handles a request with a timeout, and limits the number of simultaneous
+// requests.
+func (s *Server) limited(w *answerWriter, r *http.Request, do func(*http.Request) error) error {
+	r = r.WithContext(r.Context())
+	if query, err := url.ParseQuery(r.URL.RawQuery); err == nil {
+		r.Form = query // for queryOf
+	}
+	timeout, err := durationOf(r, "timeout", defaultTimeout, 1, maxTimeout)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
+	defer cancel()
+	// Connections in tests may have no deadline.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout + bodyTimeout))
+	if len(s.slots.requests) == cap(s.slots.requests) {
+		w.Header().Set("Retry-After", "1")
+		return fail(CodeBusy, "try again later", "%d requests are at work or wait already", cap(s.slots.requests))
+	}
+	err = w.take(ctx, s.slots.requests)
+	// A plain PUT reads no value, and its own is in memory already. Many of them share one sync.
+	if plain := r.Method == http.MethodPut && r.Header["If-Match"] == nil && r.Header["If-None-Match"] == nil; err == nil && !plain {
+		err = w.take(ctx, s.slots.active)
+	}
+	if err != nil {
+		return err
+	}
+	return do(r.WithContext(ctx))
+}
+
+// answerWriter returns the tokens of a request when its answer begins, so that a slow
+// reader delays no other client. It records the status of the answer.
+type answerWriter struct {
+	http.ResponseWriter
+	tokens  []chan struct{}
+	code    int
+	written bool
+}
+
+// take waits for a token.
+func (w *answerWriter) take(ctx context.Context, from chan struct{}) error {
+	select {
+	case from <- struct{}{}: // without the channel that ctx.Done makes
+	default:
+		select {
+		case from <- struct{}{}:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	w.tokens = append(w.tokens, from)
+	return nil
+}
+
+func (w *answerWriter) begin() {
+	for _, from := range w.tokens {
+		<-from
+	}
+	w.tokens = nil
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (w *answerWriter) WriteHeader(code int) {
+	w.begin()
+	if !w.written {
+		w.code, w.written = code, code >= http.StatusOK
+	}
+	w.ResponseWriter.WriteHeader(code)
+}
+
+// Write implements http.ResponseWriter.
+func (w *answerWriter) Write(p []byte) (int, error) {
+	w.begin()
+	return w.ResponseWriter.Write(p)
+}
+
+// Unwrap supports http.ResponseController.
+func (w *answerWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// decode decodes the JSON of a request. hint says what to send.
+func decode(body []byte, hint string, into any) error {
+	from := json.NewDecoder(text.NewReader(bytes.NewReader(body))) // encoding/json would change text that is not UTF-8
+	from.DisallowUnknownFields()
+	if err := from.Decode(into); err != nil {
+		return fail(CodeBadRequest, hint, "bad request: %v", err)
+	}
+	return nil
+}
