@@ -15,6 +15,7 @@
 package client
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -28,8 +29,8 @@ import (
 
 // Config says how to reach a group.
 type Config struct {
-	// Addrs has the API addresses of nodes in one group: host:port, unix:PATH, or the URL of a proxy. The client begins
-	// with the first.
+	// Addrs has the API addresses of nodes in one group: host:port, unix:PATH, or a URL such as https://node1:6171. The
+	// client begins with the first. The URL of a proxy may have its password: https://USER:PASSWORD@ops.example/logmesh.
 	Addrs []string
 	// Token is the output of `logmesh token new`, or the nodes' own token. Default: none.
 	Token string
@@ -40,19 +41,31 @@ type Config struct {
 	Failover time.Duration
 	// TLS is for addresses with https. Default: the system's certificates.
 	TLS *tls.Config
+	// CAFile names a file in PEM with the certificates to trust, in place of TLS.RootCAs. With it, host:port means
+	// https://host:port. New reads it once. Default: none.
+	CAFile string
 }
 
 // Client is a client of a group. It is safe for concurrent use.
 type Client struct {
 	cfg     Config
-	nodes   []node
+	nodes   []*node
 	current atomic.Int64  // the position of the node to ask first
 	index   atomic.Uint64 // the highest in an answer
 }
 
 type node struct {
 	transport.Address
-	http *http.Client
+	transport *http.Transport // has no connections: each pool is a copy
+	pool      atomic.Pointer[http.Client]
+}
+
+// replacePool lets later requests use new connections, unless old is replaced already. HTTP/2 would send them on the
+// connection on which the node has been silent. Other requests on that connection go on.
+func (n *node) replacePool(old *http.Client) {
+	if n.pool.CompareAndSwap(old, transport.NewClient(n.transport.Clone())) && old != nil {
+		old.CloseIdleConnections()
+	}
 }
 
 // maxIdle limits the connections to a node that wait for requests.
@@ -70,14 +83,29 @@ func New(cfg Config) (*Client, error) {
 	if cfg.Failover <= 0 {
 		cfg.Failover = 3 * time.Second
 	}
+	if cfg.CAFile != "" {
+		roots, err := transport.ReadCA(cfg.CAFile)
+		if err != nil {
+			return nil, fmt.Errorf("client: %w", err)
+		}
+		cfg.TLS = cmp.Or(cfg.TLS.Clone(), &tls.Config{})
+		cfg.TLS.RootCAs = roots
+	}
 	c := &Client{cfg: cfg}
 	for _, text := range cfg.Addrs {
 		addr, ok := transport.Parse(text)
 		if !ok {
-			return nil, fmt.Errorf("client: bad address %q: %s", text, transport.AddressForms)
+			return nil, fmt.Errorf("client: bad address %q: %s", transport.Redact(text), transport.AddressForms)
 		}
-		t := &http.Transport{DialContext: addr.Dial, TLSClientConfig: cfg.TLS, MaxIdleConnsPerHost: maxIdle}
-		c.nodes = append(c.nodes, node{addr, transport.NewClient(t)})
+		if cfg.CAFile != "" {
+			addr = addr.WithTLS()
+		}
+		n := &node{Address: addr, transport: &http.Transport{
+			DialContext: addr.Dial, TLSClientConfig: cfg.TLS.Clone(), MaxIdleConnsPerHost: maxIdle, ForceAttemptHTTP2: true,
+			HTTP2: &http.HTTP2Config{WriteByteTimeout: transport.AliveEvery + cfg.Failover}, // a write that hangs blocks all streams
+		}}
+		n.replacePool(nil)
+		c.nodes = append(c.nodes, n)
 	}
 	return c, nil
 }
@@ -85,7 +113,7 @@ func New(cfg Config) (*Client, error) {
 // Close closes the connections that are not in use. Requests and watches end with their contexts.
 func (c *Client) Close() {
 	for _, n := range c.nodes {
-		n.http.CloseIdleConnections()
+		n.pool.Load().CloseIdleConnections()
 	}
 }
 

@@ -1,10 +1,14 @@
 package client
 
-import "net/http"
+import (
+	"context"
+	"net"
+)
 
-// UseTransport replaces the connections to all nodes.
-func (c *Client) UseTransport(t http.RoundTripper) {
+// UseDial replaces the way in which the client connects to all nodes.
+func (c *Client) UseDial(dial func(ctx context.Context, network, addr string) (net.Conn, error)) {
 	for _, n := range c.nodes {
-		n.http.Transport = t
+		n.transport.DialContext = dial
+		n.replacePool(n.pool.Load())
 	}
 }

@@ -2,9 +2,15 @@ package client_test
 
 import (
 	"context"
+	"crypto/tls"
+	"encoding/pem"
 	"errors"
+	"io"
+	"log"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -35,14 +41,20 @@ type group struct {
 	machine.Host
 	t        *testing.T
 	accepted chan net.Conn
+	ca       string // file; empty: no TLS
 
 	mu      sync.Mutex
 	faults  [3]fault
 	queries []string
+	era     int                                                      // connections of an earlier one are silent
+	proxy   func(http.ResponseWriter, *http.Request) (answered bool) // nil: none
 }
 
 // run runs a test in virtual time.
-func run(t *testing.T, f func(t *testing.T, g *group, c *client.Client)) {
+func run(t *testing.T, f func(t *testing.T, g *group, c *client.Client)) { runWith(t, nil, f) }
+
+// runWith is like run. With a certificate, the nodes speak TLS and HTTP/2.
+func runWith(t *testing.T, cert *tls.Certificate, f func(t *testing.T, g *group, c *client.Client)) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &group{Host: machinetest.New(shop), t: t, accepted: make(chan net.Conn)}
 		node := api.NewServer(api.Node{Tables: g.Host, Token: token, Status: func() logmesh.Status {
@@ -51,20 +63,35 @@ func run(t *testing.T, f func(t *testing.T, g *group, c *client.Client)) {
 		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			g.mu.Lock()
 			g.queries = append(g.queries, r.URL.RawQuery)
+			proxy := g.proxy
 			g.mu.Unlock()
-			node.ServeHTTP(w, r)
-		})}
-		go server.Serve(g) //nolint:errcheck // it ends with the test
+			if cert != nil && r.ProtoMajor != 2 {
+				t.Error("the request has", r.Proto)
+			}
+			if proxy == nil || !proxy(w, r) {
+				node.ServeHTTP(w, r)
+			}
+		}), ErrorLog: log.New(io.Discard, "", 0)}
+		if cert == nil {
+			go server.Serve(g) //nolint:errcheck // it ends with the test
+		} else {
+			g.ca = filepath.Join(t.TempDir(), "ca")
+			require.NoError(t, os.WriteFile(g.ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]}), 0o600))
+			server.TLSConfig = &tls.Config{Certificates: []tls.Certificate{*cert}}
+			go server.ServeTLS(g, "", "") //nolint:errcheck // it ends with the test
+		}
 		defer server.Close()
-		f(t, g, g.client(client.Config{Token: token + "\n"}))
+		f(t, g, g.client(client.Config{Token: token + "\n", CAFile: g.ca}))
 	})
 }
 
 func (g *group) client(cfg client.Config) *client.Client {
-	cfg.Addrs = []string{"node:0", "node:1", "node:2"}
+	if cfg.Addrs == nil {
+		cfg.Addrs = []string{"node:0", "node:1", "node:2"}
+	}
 	c, err := client.New(cfg)
 	require.NoError(g.t, err)
-	c.UseTransport(&http.Transport{DialContext: g.dial})
+	c.UseDial(g.dial)
 	g.t.Cleanup(c.Close)
 	return c
 }
@@ -76,10 +103,23 @@ func (g *group) set(faults ...fault) {
 	copy(g.faults[:], faults)
 }
 
+// cut lets all present connections lose what the nodes send.
+func (g *group) cut() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.era++
+}
+
 func (g *group) dial(_ context.Context, _, addr string) (net.Conn, error) {
+	g.mu.Lock()
+	era := g.era
+	g.mu.Unlock()
 	now := func() fault {
 		g.mu.Lock()
 		defer g.mu.Unlock()
+		if era < g.era {
+			return silent
+		}
 		return g.faults[addr[len(addr)-1]-'0']
 	}
 	if now() == down {

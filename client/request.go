@@ -97,9 +97,7 @@ func (c *Client) failover(ctx context.Context, attempt func(context.Context, *no
 		var refusals []error
 		for i := 0; i < len(c.nodes) && ctx.Err() == nil; i++ {
 			at := (first + i) % len(c.nodes)
-			short, cancel := context.WithTimeout(ctx, wait)
-			err := attempt(short, &c.nodes[at])
-			cancel()
+			err := c.nodes[at].try(ctx, wait, attempt)
 			switch code := codeOf(err); {
 			case err == nil || slices.Contains(finalCodes, code):
 				c.current.Store(int64(at))
@@ -111,7 +109,7 @@ func (c *Client) failover(ctx context.Context, attempt func(context.Context, *no
 				c.current.CompareAndSwap(int64(at), int64((at+1)%len(c.nodes)))
 			}
 			if ctx.Err() == nil || failures[at] == "" {
-				failures[at] = fmt.Sprintf("; %s: %v", c.nodes[at].Name, err)
+				failures[at] = fmt.Sprintf("; %s: %v", c.nodes[at].Name, explain(err))
 			}
 		}
 		if len(refusals) == len(c.nodes) || len(refusals) > len(c.nodes)/2 && backoff == maxBackoff {
@@ -123,6 +121,18 @@ func (c *Client) failover(ctx context.Context, attempt func(context.Context, *no
 		sleep(ctx, backoff)
 	}
 	return fmt.Errorf("%w: %w%s", ErrUnavailable, ctx.Err(), strings.Join(failures, ""))
+}
+
+// try calls attempt with a time limit.
+func (n *node) try(ctx context.Context, limit time.Duration, attempt func(context.Context, *node) error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	pool := n.pool.Load()
+	err := attempt(ctx, n)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		n.replacePool(pool)
+	}
+	return err
 }
 
 // explain adds the hint of a node's error to its text.
@@ -172,20 +182,34 @@ func (c *Client) open(ctx context.Context, n *node, r request) (io.ReadCloser, e
 		return nil, err
 	}
 	maps.Copy(req.Header, r.header)
-	if c.cfg.Token != "" {
-		req.Header.Set("Authorization", "Bearer "+c.cfg.Token)
-	}
-	resp, err := n.http.Do(req)
+	n.Authorize(req, c.cfg.Token)
+	resp, err := n.pool.Load().Do(req)
 	if err != nil {
+		if f := n.TLSFailure(err); f != nil {
+			return nil, fmt.Errorf("%s: %s", f.Message, f.Hint)
+		}
 		return nil, errors.Unwrap(err) // without the URL
 	}
 	if resp.StatusCode == http.StatusOK {
 		return resp.Body, nil
 	}
 	defer resp.Body.Close() //nolint:errcheck // it is only read
-	e := new(Error)
-	if json.NewDecoder(io.LimitReader(resp.Body, transport.MaxAnswer)).Decode(e) != nil || e.Code == "" {
-		return nil, fmt.Errorf("the answer %s is not that of a logmesh node", resp.Status)
+	return nil, n.statusError(resp)
+}
+
+// statusError returns the error of an answer whose status is not 200. It is an *Error if the answer says what became of the
+// request.
+func (n *node) statusError(resp *http.Response) error {
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, transport.MaxAnswer)) // a part is no JSON
+	if e := new(Error); json.Unmarshal(body, e) == nil && e.Code != "" && e.Message != "" {
+		return e
 	}
-	return nil, e
+	switch f := n.ProxyFailure(resp, body); {
+	case f == nil:
+		return fmt.Errorf("the answer %s is not that of a logmesh node", resp.Status)
+	case f.Forwarded:
+		return fmt.Errorf("%s: %s", f.Message, f.Hint)
+	default:
+		return &Error{Code(f.Code), f.Message, f.Hint}
+	}
 }

@@ -112,6 +112,7 @@ type stream struct {
 	body    io.ReadCloser
 	cancel  context.CancelFunc
 	silence time.Duration
+	silent  func() // is called after that time
 }
 
 func (c *Client) openStream(ctx context.Context, r request) (st *stream, err error) {
@@ -120,19 +121,23 @@ func (c *Client) openStream(ctx context.Context, r request) (st *stream, err err
 	err = c.failover(opening, func(attempt context.Context, n *node) error {
 		lasting, cancel := context.WithCancel(ctx)
 		defer context.AfterFunc(attempt, cancel)()
+		pool := n.pool.Load()
 		body, err := c.open(lasting, n, r)
 		if err != nil {
 			cancel()
 			return cmp.Or(attempt.Err(), err)
 		}
-		st = &stream{body, cancel, transport.AliveEvery + c.cfg.Failover}
+		st = &stream{body, cancel, transport.AliveEvery + c.cfg.Failover, func() {
+			n.replacePool(pool)
+			cancel()
+		}}
 		return nil
 	})
 	return st, err
 }
 
 func (st *stream) Read(p []byte) (int, error) {
-	defer time.AfterFunc(st.silence, st.cancel).Stop()
+	defer time.AfterFunc(st.silence, st.silent).Stop()
 	return st.body.Read(p)
 }
 
