@@ -39,7 +39,12 @@ func newLone(t *testing.T, founded bool, net *fakeNetwork) *lone {
 // newLoneOn starts a group on l, and closes l at the end of the test.
 func newLoneOn(t *testing.T, l *ledger.Ledger, net *fakeNetwork) *lone {
 	t.Helper()
-	x := &lone{t: t, net: net, state: newState(t)}
+	return newLoneWith(t, l, newState(t), net)
+}
+
+func newLoneWith(t *testing.T, l *ledger.Ledger, s *testState, net *fakeNetwork) *lone {
+	t.Helper()
+	x := &lone{t: t, net: net, state: s}
 	x.Group = New(Config{
 		Self: self, Group: testGroup, Ledger: l, State: x.state.State, Procedures: testProcedures, Role: codec.RoleVoter, Addrs: func() []string { return nil },
 		Random: counting(0),

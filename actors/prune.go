@@ -16,6 +16,7 @@ const (
 // that are above the size to keep.
 func (r *replayer) prune() {
 	r.after(pruneEvery, r.prune)
+	r.alive.Store(new(r.sched.Now()))
 	if r.keepLog < 0 || r.dead {
 		return
 	}

@@ -19,6 +19,7 @@ type raftView struct {
 	perSec           float64                 // committed entries per second
 	at               time.Time               // of this view; each tick makes another
 	slowAt           time.Time               // when a sync of the disk last took slowDisk or more
+	savingAt         time.Time               // when the running save began; zero: none runs
 	noQuorum         *status.NoQuorum        // nil: there is a quorum, as far as is known
 	unsettled        string                  // see raftActor.unsettled
 	refusal          string                  // see raftActor.refusal
@@ -32,6 +33,9 @@ func (r *raftActor) Publish() {
 		v.Config = r.ledger.HeadConfig()
 	} else {
 		v.open, v.Status, v.perSec = true, r.core.Status(), r.rate.perSec()
+		if r.driver.Saving() {
+			v.savingAt = r.saveBegan
+		}
 	}
 	leading := codec.Term(0)
 	if v.Lead {

@@ -57,7 +57,8 @@ type replayer struct {
 	result func(state.Outcome)
 
 	// shared
-	view atomic.Pointer[replayView]
+	view  atomic.Pointer[replayView]
+	alive atomic.Pointer[time.Time] // when prune last ran; it stands still while a write of rows hangs
 
 	// owned by the actor
 	target  codec.Index   // entries up to here may be applied

@@ -55,6 +55,7 @@ func (g *Group) Status() status.Status {
 	for _, m := range raft.members.Members {
 		s.Members = append(s.Members, g.memberStatus(m, &s, &raft, &replay, now))
 	}
+	s.Stalled = g.stalled(&raft, now)
 	s.Phase = g.phase(&s, &raft, &replay)
 	if s.Phase == status.PhaseReplaying {
 		s.Replay = replay.status(raft.Commit, now)
@@ -87,6 +88,21 @@ func (g *Group) memberStatus(m codec.Member, s *status.Status, raft *raftView, r
 	return out
 }
 
+// stallTime is how long a write may hang before the node counts as stalled.
+const stallTime = 10 * time.Second
+
+// stalled reports whether consensus, the saver or replay has waited for a write since stallTime.
+func (g *Group) stalled(raft *raftView, now time.Time) bool {
+	if !raft.open || !g.running() {
+		return false
+	}
+	since := []time.Time{raft.at, raft.savingAt}
+	if alive := g.replay.alive.Load(); alive != nil {
+		since = append(since, *alive)
+	}
+	return slices.ContainsFunc(since, func(t time.Time) bool { return !t.IsZero() && now.Sub(t) > stallTime })
+}
+
 // level is how many entries the machine of an online member may lack.
 const level = 1024
 
@@ -102,7 +118,7 @@ func (g *Group) phase(s *status.Status, raft *raftView, replay *replayView) stat
 		return status.PhaseCatchingUp
 	case !raft.open || raft.role == 0:
 		return status.PhaseJoining
-	case replay.applied+level < max(replay.target, raft.Commit):
+	case s.Stalled || replay.applied+level < max(replay.target, raft.Commit):
 		return status.PhaseReplaying
 	}
 	return status.PhaseOnline
@@ -112,6 +128,9 @@ func (g *Group) phase(s *status.Status, raft *raftView, replay *replayView) stat
 func (g *Group) detail(s *status.Status, raft *raftView) string {
 	switch s.Phase {
 	case status.PhaseReplaying:
+		if s.Stalled {
+			return fmt.Sprintf("at index %d, the database has taken no write for more than %v", s.Applied, stallTime)
+		}
 		return fmt.Sprintf("replaying %d of %d", s.Applied, s.Replay.Of)
 	case status.PhaseRepairing:
 		return fmt.Sprintf("%d damaged blocks are missing, from index %d on: fetching them from peers", s.Missing, s.Whole+1)

@@ -14,7 +14,7 @@ const (
 	PhaseJoining    Phase = "joining"     // it looks for the group, or asks to be added
 	PhaseCatchingUp Phase = "catching up" // it fetches blocks from peers
 	PhaseRepairing  Phase = "repairing"   // it fetches blocks that were damaged here, and does not vote
-	PhaseReplaying  Phase = "replaying"   // it applies its own log after a start
+	PhaseReplaying  Phase = "replaying"   // it applies its own log after a start, or waits for a stalled disk
 	PhaseOnline     Phase = "online"      // it follows the log
 	PhaseRemoved    Phase = "removed"     // it is not a member any more
 	PhaseStopped    Phase = "stopped"     // it was closed, or an error stopped it: see Status.Error
@@ -85,6 +85,8 @@ type Status struct {
 	Full   bool        `json:"-"` // less disk space is free than the ledger's reserve
 	SlowAt time.Time   `json:"-"` // when a sync of the disk last took too long; zero: never
 	Alive  time.Time   `json:"-"` // when the group's loop last ran on this node; it stands still if the node hangs
+	// Stalled says that the log or the rows have taken no write for 10 s, although one waits. The phase is PhaseReplaying then.
+	Stalled bool `json:"-"`
 }
 
 // MemberStatus describes one member of the group.

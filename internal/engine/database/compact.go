@@ -2,7 +2,6 @@ package database
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -22,12 +21,12 @@ const (
 // not while the node catches up. Unlike Pebble's own scheduler, it does not wake an idle process. The zero value is
 // ready for use.
 type Compactions struct {
-	db     pebble.DBForCompaction
-	last   atomic.Int64 // time of the last bulk commit, in Unix nanoseconds
-	tables atomic.Int64 // bulk commits since a compaction ended
+	db pebble.DBForCompaction
 
 	asking sync.Mutex // held while it asks the database
 	mu     sync.Mutex
+	last   time.Time // of the last bulk commit
+	tables int       // bulk commits since a compaction ended
 	runs   int
 	ended  bool
 	retry  *time.Timer // nil: no compaction had to wait yet
@@ -35,8 +34,10 @@ type Compactions struct {
 
 // Postpone delays compactions because of a bulk commit.
 func (s *Compactions) Postpone() {
-	s.last.Store(time.Now().UnixNano())
-	s.tables.Add(1)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.last = time.Now()
+	s.tables++
 }
 
 // Register begins to schedule the compactions of a database.
@@ -53,9 +54,9 @@ func (s *Compactions) Unregister() {
 
 // TrySchedule reports whether a compaction may begin now. If not, the database is asked again later.
 func (s *Compactions) TrySchedule() (bool, pebble.CompactionGrantHandle) {
-	busy := s.tables.Load() < maxTables && time.Since(time.Unix(0, s.last.Load())) < compactAfter
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	busy := s.tables < maxTables && time.Since(s.last) < compactAfter
 	switch {
 	case s.ended:
 	case !busy && s.runs < s.db.GetAllowedWithoutPermission():
@@ -88,8 +89,8 @@ func (s *Compactions) ask() {
 
 // Done says that a compaction has ended.
 func (s *Compactions) Done() {
-	s.tables.Store(0)
 	s.mu.Lock()
+	s.tables = 0
 	s.runs--
 	s.mu.Unlock()
 	s.ask()

@@ -17,6 +17,7 @@ import (
 const (
 	noLeaderHold   = 10 * time.Second // elections end sooner
 	memberDownHold = 3 * time.Second  // starts and short interruptions are no problem
+	stalledHold    = 2 * time.Second  // a process that was suspended looks stalled for a moment
 	stalledAfter   = 30 * time.Second // without a stored block
 	slowDiskShown  = time.Minute      // after a slow sync
 	lieShown       = 10 * time.Minute // after the catch-up in which a peer lied
@@ -39,7 +40,12 @@ func ownProblems(s *status.Status, now time.Time) (out []problem) {
 	if s.Full {
 		raise(status.AlertDiskFull, "disk full: nothing is acknowledged here until space is freed")
 	}
-	if !s.SlowAt.IsZero() && now.Sub(s.SlowAt) < slowDiskShown {
+	if s.Stalled {
+		out = append(out, problem{
+			id: status.AlertDiskSlow, hold: stalledHold,
+			text: "the database takes no writes, so this node is not ready: see whether its disk is full or hangs",
+		})
+	} else if !s.SlowAt.IsZero() && now.Sub(s.SlowAt) < slowDiskShown {
 		raise(status.AlertDiskSlow, "the disk took a second or more for a sync: writes wait for it, and leadership is handed over; see what else writes to it, or replace it")
 	}
 	switch {
