@@ -8,7 +8,6 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -119,7 +118,7 @@ func lastPorts(data string) []string {
 		return nil
 	}
 	addrs := datadir.Listened(data)
-	if len(addrs) == 0 || slices.ContainsFunc(addrs, func(a string) bool { return !strings.HasPrefix(a, "/ip4/127.0.0.1/") }) {
+	if len(addrs) == 0 || !datadir.OnLoopback(addrs) {
 		return nil
 	}
 	return addrs

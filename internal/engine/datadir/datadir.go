@@ -26,6 +26,11 @@ func Listened(dir string) []string {
 	return strings.Fields(string(data))
 }
 
+// OnLoopback reports whether all multiaddrs are of 127.0.0.1, where a node listens by default.
+func OnLoopback(addrs []string) bool {
+	return !slices.ContainsFunc(addrs, func(a string) bool { return !strings.HasPrefix(a, "/ip4/127.0.0.1/") })
+}
+
 // RecordListened stores what Listened returns.
 func RecordListened(dir string, addrs []string) error {
 	if slices.Equal(Listened(dir), addrs) {
@@ -34,7 +39,7 @@ func RecordListened(dir string, addrs []string) error {
 	return Replace(filepath.Join(dir, listenFile), []byte(strings.Join(addrs, "\n")+"\n"))
 }
 
-// Replace replaces a file: readers see the old content or the new.
+// Replace replaces a file: readers see the old content or the new. Afterwards the new content outlasts a crash.
 func Replace(path string, data []byte) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
@@ -44,7 +49,10 @@ func Replace(path string, data []byte) error {
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
-	return os.Rename(f.Name(), path)
+	if err := os.Rename(f.Name(), path); err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return database.SyncDir(nil, filepath.Dir(path))
 }
 
 const openFile = "open"

@@ -13,10 +13,11 @@ type Source string
 
 // The sources. Later ones have priority over earlier ones.
 const (
-	FromDefault Source = "default"
-	FromFile    Source = "file"
-	FromEnv     Source = "environment"
-	FromFlag    Source = "flag"
+	FromDefault   Source = "default"
+	FromLastStart Source = "last start"
+	FromFile      Source = "file"
+	FromEnv       Source = "environment"
+	FromFlag      Source = "flag"
 )
 
 // Origin is the origin of a value.
@@ -29,20 +30,20 @@ type Origin struct {
 
 // String returns the origin as it is written there.
 func (o Origin) String() string {
-	if o.Source == FromFile {
+	if o.Source == FromFile || o.Source == FromLastStart {
 		return o.Where() + ": " + o.Name
 	}
 	return o.Where()
 }
 
-// Where returns the flag, the variable, or FILE:LINE. For a default it returns
-// "default".
+// Where returns the flag, the variable, or FILE:LINE. For the other sources it returns
+// their names.
 func (o Origin) Where() string {
 	switch o.Source {
 	case FromFile:
 		return fmt.Sprintf("%s:%d", o.File, o.Line)
-	case FromDefault:
-		return string(FromDefault)
+	case FromDefault, FromLastStart:
+		return string(o.Source)
 	}
 	return o.Name
 }

@@ -1,6 +1,6 @@
 // Package config determines the value of each setting of a program. A flag has priority
 // over an environment variable, that over a TOML file, and that over the default. The
-// package also reports the origin of each value.
+// package also reports the origin of each value. Some settings are remembered for the next start: see Memory.
 //
 // A Table lists the settings. All names of a setting follow from its name there. For
 // example, serve-rate has the flag --serve-rate, the variable PREFIX_SERVE_RATE and the
@@ -53,9 +53,14 @@ type Setting struct {
 	Redact func(string) string
 	// FlagOnly keeps the setting out of the file, because it determines the file.
 	FlagOnly bool
+	// Remember lets the value outlast its start. nil: it does not.
+	Remember *Memory
 
 	Origin Origin // of the value, after a load
 }
+
+// Given reports whether the value is not the default, after a load.
+func (s *Setting) Given() bool { return s.Origin.Source != "" && s.Origin.Source != FromDefault }
 
 // Path says what a path leads to. A relative path in the file is relative to the file's
 // directory.
