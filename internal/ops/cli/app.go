@@ -65,6 +65,7 @@ type app struct {
 	json      bool         // --json, of the command that runs
 	local     bool         // --local
 	rows      config.Table // see table
+	last      lastStart    // of the node to run
 }
 
 // start runs the command line args and returns the exit status.

@@ -45,7 +45,7 @@ docs/configuration.md.`,
 type shownSetting struct {
 	Name   string        `json:"name"`
 	Value  any           `json:"value"`  // a string, a number, true or false, or a list of strings
-	Source config.Source `json:"source"` // flag, environment, file or default
+	Source config.Source `json:"source"` // flag, environment, file, last start or default
 	From   string        `json:"from"`   // the flag, the variable, or file:line
 }
 
@@ -53,8 +53,8 @@ func (a *app) configShow() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show",
 		Short: "Show every setting with the origin of its value",
-		Long: `Show every setting with its value and its origin: a flag, the environment, the file or the
-default. It takes the flags of ` + "`logmesh run`" + ` and of the commands that use a running node, so that
+		Long: `Show every setting with its value and its origin: a flag, the environment, the file, the last
+start or the default. It takes the flags of ` + "`logmesh run`" + ` and of the commands that use a running node, so that
 you can test a command line. It shows no secrets.
 
 The exit status is 2 if a setting is wrong. The others are shown nevertheless.`,
@@ -163,11 +163,10 @@ func (a *app) noGroup(dir string) bool {
 
 // checkKeyFile checks the group key where it is known already.
 func (a *app) checkKeyFile(p plan) error {
-	if !exists(p.keyFile) && (p.makeKey || a.flags.groupKey == "" && a.noGroup(p.node.Data)) {
+	if k := p.keys; k.file == "" && !exists(k.kept()) && (k.found || a.noGroup(p.node.Data)) {
 		return nil // run makes it, or there is no group that needs one
 	}
-	p.makeKey = false
-	return p.loadKey()
+	return a.loadKeys(p)
 }
 
 const configFileName = "config.toml"
@@ -197,7 +196,7 @@ func (a *app) table() *config.Table {
 	return &a.rows
 }
 
-// configure sets the settings in a scope from flags, environment and file. It returns the file, or nil
+// configure sets the settings in a scope from flags, environment, file and last start. It returns the file, or nil
 // if that cannot be read. Its errors are usage errors.
 func (a *app) configure(fl *pflag.FlagSet, scope config.Scope) (*config.TOML, error) {
 	file, err := configFile(fl)
@@ -205,9 +204,11 @@ func (a *app) configure(fl *pflag.FlagSet, scope config.Scope) (*config.TOML, er
 		return nil, usageError{err}
 	}
 	var wrong []error
-	config.Each(a.table().Load(config.Input{Scope: scope, Flags: fl, Environ: os.Environ(), File: file}), func(err error) {
-		wrong = append(wrong, usageError{err})
-	})
+	err = a.table().Load(config.Input{Scope: scope, Flags: fl, Environ: os.Environ(), File: file})
+	if scope&forRun != 0 {
+		err = errors.Join(err, a.recall(file.Path))
+	}
+	config.Each(err, func(err error) { wrong = append(wrong, usageError{err}) })
 	return file, errors.Join(wrong...)
 }
 

@@ -210,25 +210,16 @@ func (p *plan) loadMembership(roleSaid bool) error {
 	return nil
 }
 
-// saveMembership stores membership and key in the data directory as soon as the node knows the
-// group's log, because a peer has then proved the same key.
+// saveMembership stores the membership in the data directory as soon as the node knows the group's log,
+// because a peer has then confirmed the names.
 func (p *plan) saveMembership(ctx context.Context, group *logmesh.Group) {
 	if p.guest {
 		return
 	}
-	if _, err := group.Wait(ctx, func(s logmesh.Status) bool { return !s.Log.IsZero() }); err != nil {
+	if _, err := group.Wait(ctx, knowsLog); err != nil {
 		return // the next start tries again
 	}
-	err := membership{p.node.Network, p.group.Name, p.group.Role}.write(p.node.Data)
-	kept, _ := readKeyFile(p.keptKey())
-	if from := p.keyFile; err == nil && from != p.keptKey() && sameKeys(kept, p.kept) { // else an operator has changed it
-		keys, readErr := readKeyFile(from) // they may have changed since the start
-		if readErr != nil {
-			keys = p.keys()
-		}
-		err = p.keepKeys(keys)
-	}
-	if err != nil {
-		p.node.Logger.Warn("the next start needs network, group and key again", "err", err)
+	if err := (membership{p.node.Network, p.group.Name, p.group.Role}).write(p.node.Data); err != nil {
+		p.node.Logger.Warn("the next start needs network and group again", "err", err)
 	}
 }

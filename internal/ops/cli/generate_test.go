@@ -136,6 +136,19 @@ func TestConfigurationExample(t *testing.T) {
 	require.Len(t, a.flags.node.Listen, 2)
 }
 
+// docs/operating.md lists the settings that a restart takes, and no others.
+func TestRememberedSettings(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/operating.md")
+	require.NoError(t, err)
+	table := regexp.MustCompile(`(?s)### The settings of a restart\n.*?\n(\|.*?)\n\n`).FindSubmatch(page)[1]
+	for _, s := range (&app{}).table().Settings {
+		prefix, _, _ := strings.Cut(s.Name, "-")
+		listed := bytes.Contains(table, []byte("`"+s.Name+"`")) || bytes.Contains(table, []byte("`"+prefix+"-`"))
+		require.Equal(t, listed, s.Remember != nil, s.Name)
+		require.True(t, s.Remember == nil || s.Remember.Loss != "", s.Name)
+	}
+}
+
 // Each row can be documented, set and found by one name.
 func TestSettingsTable(t *testing.T) {
 	a := &app{}

@@ -1,14 +1,12 @@
 package cli
 
 import (
-	"bytes"
 	"context"
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -17,13 +15,11 @@ import (
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
-	"github.com/logmesh/logmesh/internal/engine/datadir"
 	"github.com/logmesh/logmesh/internal/engine/text"
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/cli/show"
 	"github.com/logmesh/logmesh/internal/ops/cli/watch"
 	"github.com/logmesh/logmesh/internal/ops/secret"
-	"github.com/logmesh/logmesh/internal/ops/shell"
 )
 
 func (a *app) keyCommand() *cobra.Command {
@@ -73,9 +69,7 @@ func (a *app) keysOfMembers(ctx context.Context, c *api.Client, file string) (lo
 		if err != nil {
 			return logmesh.KeyStatus{}, err
 		}
-		for _, k := range keys {
-			want = append(want, logmesh.KeyName(k))
-		}
+		want = keyNames(keys)
 	}
 	for lastList := ""; ; {
 		ask, cancel := a.limit(ctx)
@@ -174,90 +168,4 @@ func keyLines(keys ...[]byte) (out []byte) {
 
 func notKey(path, why string) error {
 	return hinted(fmt.Errorf("%s is not a group key: %s", path, why), "copy the file from a member, or make one with `logmesh key new FILE`")
-}
-
-// sameKeys reports whether two lists have the same keys in the same order.
-func sameKeys(a, b [][]byte) bool { return slices.EqualFunc(a, b, bytes.Equal) }
-
-// keys returns the group keys with which the node starts.
-func (p *plan) keys() [][]byte { return slices.Concat([][]byte{p.group.Key}, p.group.MoreKeys) }
-
-// keptKey returns the path of the group's key in the data directory.
-func (p *plan) keptKey() string { return filepath.Join(p.node.Data, keyFileName) }
-
-// checkKey compares the given key with the one in the data directory. With another key the
-// node could not connect to its group.
-func (p *plan) checkKey(from string) error {
-	kept, err := readKeyFile(p.keptKey())
-	p.kept = kept
-	common := slices.ContainsFunc(kept, func(k []byte) bool {
-		return slices.ContainsFunc(p.keys(), func(g []byte) bool { return bytes.Equal(k, g) })
-	})
-	if p.guest || errors.Is(err, fs.ErrNotExist) || common {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("the group key: %w", err)
-	}
-	return hinted(fmt.Errorf("%s is not the key with which this node takes part in the group: that is in %s", from, p.keptKey()),
-		"leave it out; to join another group, use a new directory: --data DIR; if the group has another key now: %s", shell.Line("mv", p.keptKey(), p.keptKey()+".old"))
-}
-
-// keepKeys stores the group keys in the data directory.
-func (p *plan) keepKeys(keys [][]byte) error {
-	if !exists(p.keptKey()) {
-		return secret.WriteNewFile(p.keptKey(), keyLines(keys...))
-	}
-	if kept, err := readKeyFile(p.keptKey()); err != nil || sameKeys(kept, keys) {
-		return err
-	}
-	return datadir.Replace(p.keptKey(), keyLines(keys...))
-}
-
-// keysEvery is the time between two looks at the files with the group keys.
-const keysEvery = 2 * time.Second
-
-// followKeys gives the group the keys in the data directory, or in the file that --group-key names, when one of them
-// changes. It keeps the present keys while a file is invalid.
-func (p *plan) followKeys(ctx context.Context, group *logmesh.Group) {
-	files := []string{p.keyFile, p.keptKey()}
-	if p.guest {
-		files = files[:1] // the directory has the key of another group
-	}
-	accepted := p.keys()
-	seen, warned := map[string][][]byte{}, map[string]string{}
-	for _, file := range files {
-		seen[file], _ = readKeyFile(file) // an error is found again below
-	}
-	for watch.Wait(ctx, keysEvery) {
-		for _, file := range files {
-			keys, err := readKeyFile(file)
-			if err == nil && !sameKeys(keys, seen[file]) {
-				if !sameKeys(keys, accepted) {
-					err = p.useKeys(group, keys, file)
-				}
-				if err == nil { // else it is tried again
-					seen[file], accepted = keys, keys
-				}
-			}
-			if err == nil || errors.Is(err, fs.ErrNotExist) {
-				delete(warned, file)
-			} else if warned[file] != err.Error() {
-				warned[file] = err.Error()
-				p.node.Logger.Warn("other group keys are not taken over", "err", err)
-			}
-		}
-	}
-}
-
-// useKeys gives the group the keys from a file, and stores them for the next start.
-func (p *plan) useKeys(group *logmesh.Group, keys [][]byte, file string) error {
-	if err := group.SetKeys(keys...); err != nil {
-		return err
-	}
-	p.node.Logger.Info("the node accepts other group keys now")
-	if p.guest || file == p.keptKey() {
-		return nil
-	}
-	return p.keepKeys(keys)
 }

@@ -2,14 +2,14 @@ package cli
 
 import (
 	"errors"
-	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/internal/engine/datadir"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/text"
 	"github.com/logmesh/logmesh/internal/ops/api"
@@ -23,25 +23,26 @@ type plan struct {
 	flags            runFlags
 	node             logmesh.Config
 	group            logmesh.GroupConfig
-	token, tokenFile string   // the API's token and its file; empty: none
-	instance         string   // proves to clients that they reached this run
-	httpAny          bool     // take a free port if that of http is taken
-	keyFile          string   // the key's file, for the line `join with`; empty: the key is in the ticket
-	kept             [][]byte // in the data directory at the start
-	makeKey          bool     // keyFile is missing and --found makes it
-	madeKey          bool     // this start has made it
+	token, tokenFile string // the API's token and its file; empty: none
+	instance         string // proves to clients that they reached this run
+	httpAny          bool   // take a free port if that of http is taken
+	keys             *keyring
 	invited          bool     // a ticket invites the node to a restricted group
 	guest            bool     // the data directory has the membership and key of another group
+	lastPorts        []string // the addresses to try before those of listen, which may have port 0
 
-	notify   *notifier       // of the service manager, if there is one
-	recent   *logging.Recent // of the log
-	requests *metrics.HTTP   // to the API
-	scrapes  http.Handler
+	recorder  *startRecorder  // nil for a guest
+	serveRate *atomic.Int64   // as `logmesh tune` has set it
+	notify    *notifier       // of the service manager, if there is one
+	recent    *logging.Recent // of the log
+	requests  *metrics.HTTP   // to the API
+	scrapes   http.Handler
 }
 
 // plan derives the plan from the settings. It reports all errors together.
 func (a *app) plan(f runFlags) (p plan, err error) {
 	p.flags, p.node, p.group, p.instance = f, f.node, f.member, api.NewInstance()
+	a.reportRestart()
 	if f.httpToken != "" {
 		if p.token, err = api.ReadToken(f.httpToken); err != nil {
 			return p, err
@@ -66,11 +67,15 @@ func (a *app) plan(f runFlags) (p plan, err error) {
 		err = errors.Join(err, usagef("%v is for --found: a group's founding decides it", t.Lookup("voters").Origin))
 	}
 	err = errors.Join(err, p.checkNames(t), p.loadMembership(t.Lookup("role").Origin.Source != config.FromDefault))
-	p.keyFile = f.groupKey
-	p.makeKey = p.group.Found && f.groupKey == "" && !holdsGroup(p.node.Data, p.group.Name) // with another key, the group would refuse the node
-	if kept := exists(p.keptKey()) && !p.guest && holdsGroup(p.node.Data, p.group.Name); p.keyFile == "" && (p.group.Key == nil || kept) {
-		p.keyFile = p.keptKey() // the key in a ticket is that of its time
+	if t.Lookup("listen").Origin.Source == config.FromLastStart {
+		p.lastPorts = samePlaces(f.node.Listen, datadir.Listened(p.node.Data))
 	}
+	if !p.guest {
+		p.recorder = a.newStartRecorder(p.node.Data, p.group.Name)
+	}
+	p.serveRate = new(atomic.Int64)
+	p.serveRate.Store(p.group.ServeRate)
+	p.keys = p.newKeyring()
 	return p, err
 }
 
@@ -135,27 +140,27 @@ func (p *plan) ticket(t logmesh.Ticket) error {
 	return nil
 }
 
-// loadKey reads the group key, or makes one for a founder. --group-key takes
-// precedence over a ticket's key.
-func (p *plan) loadKey() error {
-	if p.keyFile == "" {
-		return p.checkKey("the key in the ticket")
+// newKeyring returns the keyring of the plan. --group-key takes precedence over a ticket's key.
+func (p *plan) newKeyring() *keyring {
+	k := &keyring{file: p.flags.groupKey}
+	k.found = p.group.Found && !holdsGroup(p.node.Data, p.group.Name) // with another key, the group would refuse the node
+	if p.group.Key != nil {
+		k.keys = [][]byte{p.group.Key}
 	}
-	keys, err := readKeyFile(p.keyFile)
-	if errors.Is(err, os.ErrNotExist) && p.makeKey {
-		if err := writeKeyFile(p.keyFile, logmesh.NewKey()); err != nil {
-			return err
-		}
-		p.madeKey = true
-		keys, err = readKeyFile(p.keyFile)
+	switch {
+	case !p.guest:
+		k.dir = p.node.Data
+	case k.file == "" && k.keys == nil: // both groups have one key
+		k.file = filepath.Join(p.node.Data, keyFileName)
 	}
-	if errors.Is(err, os.ErrNotExist) {
-		return hinted(fmt.Errorf("the group key is missing: there is no %s", p.keyFile),
-			"copy the file from a member and name it with --group-key, or take a ticket of `logmesh ticket --with-key`")
+	return k
+}
+
+// loadKeys reads the group keys, or makes one for a founder.
+func (a *app) loadKeys(p plan) error {
+	warning, err := p.keys.load(holdsGroup(p.node.Data, p.group.Name))
+	if warning != "" {
+		a.say("warning: %s", warning)
 	}
-	if err != nil {
-		return fmt.Errorf("the group key: %w", err)
-	}
-	p.group.Key, p.group.MoreKeys = keys[0], keys[1:]
-	return p.checkKey(p.keyFile)
+	return err
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/logmesh/logmesh/internal/ops/metrics"
 	"github.com/logmesh/logmesh/internal/ops/shell"
 	"github.com/logmesh/logmesh/internal/ops/web"
+	"github.com/logmesh/logmesh/p2p"
 )
 
 const (
@@ -58,7 +59,9 @@ func (a *app) runCommand() *cobra.Command {
 		Use:   "run",
 		Short: "Run a node: found a group, join one, or return to one",
 		Long: `Run a node until it is interrupted. The first start founds a group (--found) or joins one
-(--join). Later starts need only --data, because the directory has the names and the key of the group.
+(--join). Later starts need only --data. The directory has the names and the key of the group, and the
+settings of the last start: its addresses, the token file of the API and more. A start with any other
+setting takes the defaults for the rest, and warns of what it drops.
 
 The node prints its id, its addresses, and a command with which other nodes can join. While it is
 ready, node.json in its directory has its addresses. Ctrl-C, SIGTERM and a closed terminal stop it
@@ -94,12 +97,12 @@ func (a *app) run(ctx context.Context, f runFlags) error {
 		return err
 	}
 	defer dir.close()
-	if err := p.loadKey(); err != nil {
+	if err := a.loadKeys(p); err != nil {
 		return err
 	}
 	err = a.serve(ctx, p)
-	if err != nil && p.madeKey && !holdsGroup(p.node.Data, p.group.Name) {
-		_ = os.Remove(p.keyFile) // no group has it, and it would keep this node out of another one
+	if err != nil && p.keys.made && !holdsGroup(p.node.Data, p.group.Name) {
+		_ = os.Remove(p.keys.kept()) // no group has it, and it would keep this node out of another one
 	}
 	return err
 }
@@ -120,7 +123,7 @@ func (a *app) serve(ctx context.Context, p plan) (err error) {
 		return err
 	}
 	defer stopChaos()
-	node, err := logmesh.Open(ctx, p.node)
+	node, err := p.open(ctx)
 	if err != nil {
 		return p.explain(err)
 	}
@@ -164,11 +167,33 @@ func (a *app) serve(ctx context.Context, p plan) (err error) {
 	}
 }
 
+// open opens the node, on the ports of the last start if they are free.
+func (p plan) open(ctx context.Context) (*logmesh.Node, error) {
+	if p.lastPorts != nil {
+		same := p.node
+		same.Listen = p.lastPorts
+		if node, err := logmesh.Open(ctx, same); !errors.Is(err, p2p.ErrPortTaken) {
+			return node, err
+		}
+	}
+	return logmesh.Open(ctx, p.node)
+}
+
+// tune changes the rate at which a group serves others, also for a restart.
+func (p plan) tune(group *logmesh.Group, bytesPerSec int64) {
+	group.SetServeRate(bytesPerSec)
+	p.serveRate.Store(bytesPerSec)
+	if err := p.recorder.set("serve-rate", strconv.FormatInt(bytesPerSec, 10)); err != nil {
+		p.node.Logger.Warn("the next start will not have this serve rate", "err", err)
+	}
+}
+
 var errGroupStopped = errors.New("the group stopped")
 
 // runGroup runs the group and the API on l until ctx ends or one of them stops.
 // It calls ready when both run.
 func (a *app) runGroup(ctx context.Context, p plan, node *logmesh.Node, l net.Listener, ready func(*logmesh.Group) error) (err error) {
+	p.group.Key, p.group.MoreKeys, p.group.ServeRate = p.keys.keys[0], p.keys.keys[1:], p.serveRate.Load() // they change while the node runs
 	opened := p.notify.opening(database.Steps)
 	group, err := node.Join(ctx, p.group, kv.Machine)
 	opened()
@@ -178,7 +203,11 @@ func (a *app) runGroup(ctx context.Context, p plan, node *logmesh.Node, l net.Li
 	if err != nil {
 		return err
 	}
+	if err := p.recorder.opened(); err != nil {
+		return err
+	}
 	served := api.Of(group)
+	served.SetServeRate = func(bytesPerSec int64) { p.tune(group, bytesPerSec) }
 	served.Metrics, served.Observe, served.Web = p.scrapes, p.requests.Answered, web.New()
 	served.Logger, served.Log = p.node.Logger, p.recent.Records
 	served.Token, served.AskToken, served.Instance, served.Profiles = p.token, isPublic(l), p.instance, p.flags.pprof
@@ -198,7 +227,7 @@ func (a *app) runGroup(ctx context.Context, p plan, node *logmesh.Node, l net.Li
 	var background sync.WaitGroup
 	background.Go(func() { a.follow(following, group.Status, p.node.Logger, p.notify) })
 	background.Go(func() { p.saveMembership(following, group) })
-	background.Go(func() { p.followKeys(following, group) })
+	background.Go(func() { p.keys.follow(following, group, p.node.Logger) })
 	defer background.Wait()
 	defer stop()
 	select {
@@ -214,7 +243,7 @@ func (a *app) runGroup(ctx context.Context, p plan, node *logmesh.Node, l net.Li
 			stop()
 			background.Wait()
 			a.say("this node has left the group; to join again, start it with --join")
-			return nil
+			return p.recorder.set("join") // else the next start would undo that
 		}
 		return fmt.Errorf("%w: %w", errGroupStopped, group.Err())
 	}
@@ -282,7 +311,7 @@ func (a *app) announce(p plan, node *logmesh.Node, group *logmesh.Group, apiAddr
 	if err := writeNodeFile(p.node.Data, file); err != nil {
 		return err
 	}
-	key := cmp.Or(p.keyFile, p.keptKey())
+	key := cmp.Or(p.keys.file, filepath.Join(p.node.Data, keyFileName))
 	var lines []string
 	line := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	line("logmesh %s", readBuildInfo().Version)

@@ -51,14 +51,13 @@ func TestPlanOfTickets(t *testing.T) {
 	require.Equal(t, "g", p.group.Name)
 	require.Equal(t, []string{ticket.String(), peer}, p.node.Peers)
 	require.Equal(t, ticket.Key, p.group.Key)
-	require.Empty(t, p.keyFile)
-	require.NoError(t, p.loadKey())
+	require.NoError(t, a.loadKeys(p))
+	require.Equal(t, [][]byte{ticket.Key}, p.keys.keys)
 
 	// A key file takes precedence over a ticket's key.
 	p, err = a.plan(runFlags{role: "observer", join: []string{ticket.String()}, groupKey: "file"})
 	require.NoError(t, err)
-	require.Equal(t, "file", p.keyFile)
-	require.ErrorContains(t, p.loadKey(), "there is no file")
+	require.ErrorContains(t, a.loadKeys(p), "there is no file")
 
 	p, err = a.plan(runFlags{role: "voter", join: []string{peer}})
 	require.NoError(t, err)

@@ -24,6 +24,8 @@ const (
 // settings returns a row for every setting of the program. The flags, the
 // variables, the keys of the file, docs/configuration.md and `config show` all
 // derive from these rows. The values are fields of a.
+//
+// A setting of `run` needs Remember if a restart without it would open or undo something.
 func (a *app) settings() config.Table {
 	f := &a.flags
 	f.http, f.role, f.logFormat, a.timeout = defaultAPI, codec.RoleVoter.String(), "auto", 30*time.Second
@@ -51,23 +53,28 @@ func (a *app) settings() config.Table {
 		},
 		{
 			Name: "listen", Scope: forRun, Value: &f.node.Listen, Check: checkListen,
-			Help: "`multiaddr` to listen on; can be repeated (default: ports of 127.0.0.1, the same at each start if they are free)",
+			Help:     "`multiaddr` to listen on; can be repeated (default: ports of 127.0.0.1, the same at each start if they are free)",
+			Remember: &config.Memory{Loss: "other machines cannot connect to this node"},
 		},
 		{
 			Name: "announce", Scope: forRun, Value: &f.node.Announce, Check: checkAnnounce,
-			Help: "additional `multiaddr` at which others reach this node, for example /ip4/203.0.113.7/tcp/4001 or /dns4/node1.example.org; can be repeated",
+			Help:     "additional `multiaddr` at which others reach this node, for example /ip4/203.0.113.7/tcp/4001 or /dns4/node1.example.org; can be repeated",
+			Remember: &config.Memory{Loss: "others do not learn that address"},
 		},
 		{
 			Name: "join", Scope: forRun, Value: &f.join, Check: checkJoin, Redact: redactTicket,
-			Help: "`multiaddr or ticket` of a member; can be repeated. Without /p2p/ID, it is the node that answers there",
+			Help:     "`multiaddr or ticket` of a member; can be repeated. Without /p2p/ID, it is the node that answers there",
+			Remember: &config.Memory{Loss: "the node dials only the members that it knows", Except: logmesh.IsTicket},
 		},
 		{
 			Name: "mdns", Scope: forRun, Value: &f.node.MDNS,
-			Help: "find the nodes of the local network by multicast DNS; needs --listen with an address of that network",
+			Help:     "find the nodes of the local network by multicast DNS; needs --listen with an address of that network",
+			Remember: &config.Memory{Loss: "the node does not look for others on the local network"},
 		},
 		{
 			Name: "tag", Scope: forRun, Value: &f.node.Tags, Check: checkTag,
-			Help: "`text` by which programs choose this node for a stream or function; can be repeated",
+			Help:     "`text` by which programs choose this node for a stream or function; can be repeated",
+			Remember: &config.Memory{Loss: "programs that ask for these tags do not choose this node"},
 		},
 		{
 			Name: "found", Scope: forRun, Value: &f.member.Found,
@@ -83,7 +90,8 @@ func (a *app) settings() config.Table {
 		},
 		{
 			Name: "ephemeral", Scope: forRun, Value: &f.member.Ephemeral,
-			Help: "the node does not return after its end: the group removes it when it has been away for ten minutes",
+			Help:     "the node does not return after its end: the group removes it when it has been away for ten minutes",
+			Remember: &config.Memory{Loss: "if the node joins again, it stays a member after its end"},
 		},
 		{
 			Name: "trust", Scope: forRun, Value: (*sizedRoot)(&f.member.Trust),
@@ -91,31 +99,38 @@ func (a *app) settings() config.Table {
 		},
 		{
 			Name: "serve-rate", Scope: forRun, Value: (*byteRate)(&f.member.ServeRate),
-			Help: "maximum bytes per second for members that catch up; 0: no limit",
+			Help:     "maximum bytes per second for members that catch up; 0: no limit",
+			Remember: &config.Memory{Loss: "members that catch up are served without a limit"},
 		},
 		{
 			Name: "keep-log", Scope: forRun, Value: (*logSize)(&f.member.KeepLog),
-			Help: "how much of the log to keep, for example 10GiB, or all; 0: as much as the state has, but at least 256 MiB. Members that need older entries fetch the state instead",
+			Help:     "how much of the log to keep, for example 10GiB, or all; 0: as much as the state has, but at least 256 MiB. Members that need older entries fetch the state instead. all stays until a start names another size",
+			Remember: &config.Memory{Loss: "the node keeps the default amount of the log", Lasting: keepAll},
 		},
 		{
 			Name: "http", Scope: forRun, Value: &f.http, Path: config.Socket, Check: checkAPI,
-			Help: "`address` of the local API, host:port or unix:PATH; port 0: any free port. At an address that other machines reach, each request needs a token: see `logmesh token new`",
+			Help:     "`address` of the local API, host:port or unix:PATH; port 0: any free port. At an address that other machines reach, each request needs a token: see `logmesh token new`",
+			Remember: &config.Memory{Loss: "clients do not reach the API there"},
 		},
 		{
 			Name: "http-token-file", Scope: forRun, Value: &f.httpToken, Path: config.File,
-			Help: "`file` with the token for requests to the API: mode 0600, at least 16 characters",
+			Help:     "`file` with the token for requests to the API: mode 0600, at least 16 characters",
+			Remember: &config.Memory{Loss: "that token ends, and an API on loopback or a socket takes requests without any token"},
 		},
 		{
 			Name: "http-host", Scope: forRun, Value: &f.httpHosts, Check: api.CheckHost,
-			Help: "`name` of a proxy that forwards requests to the API, for example ops.example; can be repeated. Without a token, requests with other names are refused",
+			Help:     "`name` of a proxy that forwards requests to the API, for example ops.example; can be repeated. Without a token, requests with other names are refused",
+			Remember: &config.Memory{Loss: "without a token, the API refuses the requests of that proxy"},
 		},
 		{
 			Name: "http-prefix", Scope: forRun, Value: &f.httpPrefix, Check: api.CheckPrefix,
-			Help: "`path` that a proxy puts before those of the API and does not remove, for example /logmesh",
+			Help:     "`path` that a proxy puts before those of the API and does not remove, for example /logmesh",
+			Remember: &config.Memory{Loss: "the API does not know the paths of that proxy"},
 		},
 		{
 			Name: "http-origin", Scope: forRun, Value: &f.httpOrigins, Check: api.CheckOrigin,
-			Help: "`origin` of web pages that may use the API, for example https://dashboard.example; can be repeated. Without a token, everybody who opens such a page can change the group",
+			Help:     "`origin` of web pages that may use the API, for example https://dashboard.example; can be repeated. Without a token, everybody who opens such a page can change the group",
+			Remember: &config.Memory{Loss: "the API refuses these web pages"},
 		},
 		{
 			Name: "pprof", Scope: forRun, Value: &f.pprof,

@@ -230,7 +230,7 @@ func (a *app) tuneCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "tune --serve-rate BYTES/s",
 		Short:   "Change a running node's limits",
-		Long:    "Change how fast a running node serves blocks to members that catch up. A restart goes back to the flag of `logmesh run`.",
+		Long:    "Change how fast a running node serves blocks to members that catch up. A restart with nothing but --data keeps the rate.\nAny other start takes its own --serve-rate, and says so.",
 		Example: "  logmesh tune --serve-rate 8MiB\n  logmesh tune --serve-rate 0        no limit",
 		Args:    exactArgs(),
 	}
