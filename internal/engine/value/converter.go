@@ -49,12 +49,12 @@ func (c Converter) Marshal(x any) ([]byte, error) {
 
 // Unmarshal stores JSON in what x points to, which has the converter's type. It ignores fields that a value's type lacks.
 func (c Converter) Unmarshal(text []byte, x any) error {
-	data, err := c.form.CBOR(text)
+	data, err := new(parser).parse(c.form, text)
 	if err != nil {
 		return err
 	}
 	if c.key == nil {
-		return Decode(data, x)
+		return DecodeKnown(data, x)
 	}
 	key := reflect.New(c.key)
 	if err := Decode(data, key.Interface()); err != nil {

@@ -2,32 +2,118 @@ package value
 
 import (
 	"bytes"
-	"encoding/base64"
+	"cmp"
 	"encoding/binary"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"math"
-	"math/big"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
-// CBOR returns the encoding of a value in JSON. The form must be of a Go type.
-func (f *Form) CBOR(text []byte) ([]byte, error) {
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
-	var x any
-	if err := d.Decode(&x); err != nil {
-		return nil, fmt.Errorf("no JSON: %w", err)
+// CBOR returns the encoding of a value in JSON. The form must be of a Go type. CBOR refuses what the type would not keep as it
+// is written: see Form. It takes a few bytes of memory for each byte of text.
+func (f *Form) CBOR(text []byte) ([]byte, error) { return (&parser{exact: true}).parse(f, text) }
+
+// PlainCBOR is like the method CBOR for an any, but names that begin with $ have no other meaning.
+func PlainCBOR(text []byte) ([]byte, error) {
+	return (&parser{exact: true, plain: true}).parse(anything, text)
+}
+
+// parser converts JSON to CBOR, token by token.
+type parser struct {
+	exact   bool // refuse values that their type would change, and deep ones
+	plain   bool // see PlainCBOR
+	from    *jsontext.Decoder
+	out     []byte
+	entries []entry // of the objects that have begun
+	scratch []byte
+}
+
+// entry is where a key and its value are in parser.out.
+type entry struct{ begin, value, end uint32 }
+
+func (p *parser) parse(f *Form, text []byte) ([]byte, error) {
+	p.from = jsontext.NewDecoder(bytes.NewBuffer(text), jsontext.AllowDuplicateNames(true)) // endObject finds them with less memory
+	if err := p.next(f); err != nil {
+		return nil, err
 	}
-	if _, err := d.Token(); err != io.EOF { //nolint:errorlint // it is never wrapped
-		return nil, fmt.Errorf("there is more than one value")
+	if _, err := p.from.ReadToken(); !errors.Is(err, io.EOF) {
+		return nil, errors.New("there is more than one value")
 	}
-	return f.encode(nil, x)
+	return p.out, nil
+}
+
+func (p *parser) token() (jsontext.Token, error) {
+	t, err := p.from.ReadToken()
+	return t, SyntaxError(err)
+}
+
+// SyntaxError returns an error of package jsontext in words for users. It returns nil for nil.
+func SyntaxError(err error) error {
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		return fmt.Errorf("no JSON: %w, at byte %d", syntax.Err, syntax.ByteOffset)
+	}
+	if errors.Is(err, io.EOF) {
+		return errors.New("no JSON: the text is empty")
+	}
+	return err
+}
+
+// next converts the next value.
+func (p *parser) next(f *Form) error {
+	t, err := p.token()
+	if err != nil {
+		return err
+	}
+	return p.value(f, t)
+}
+
+// value converts the value that begins with a token.
+func (p *parser) value(f *Form, t jsontext.Token) error {
+	if p.exact && p.from.StackDepth() > maxRead {
+		return fmt.Errorf("the value is nested more than %d levels deep", maxRead)
+	}
+	switch kind := f.kind; t.Kind() {
+	case 'n':
+		if !p.exact || !f.needed || p.from.StackDepth() == 0 {
+			p.out = append(p.out, majorOther<<5|22)
+			return nil
+		}
+	case 't', 'f':
+		if kind == "any" || kind == "bool" {
+			p.out = append(p.out, must(plain.Marshal(t.Bool()))...)
+			return nil
+		}
+	case '0':
+		text := t.String()
+		if kind == "any" {
+			kind = "int"
+			if strings.ContainsAny(text, ".eE") {
+				kind = "float"
+			}
+		}
+		if kind == "int" || kind == "uint" || kind == "float" {
+			return p.scalar(f, kind, text)
+		}
+	case '"':
+		if kind == "any" {
+			kind = "text"
+		}
+		return p.scalar(f, kind, t.String())
+	case '[':
+		if kind == "any" || kind == "list" || kind == "tuple" {
+			return p.array(f)
+		}
+		return fmt.Errorf("an array is no %s", kind)
+	case '{':
+		return p.object(f)
+	}
+	return fmt.Errorf("%.100s is no %s", t.String(), f.kind)
 }
 
 // inPart adds the name of a part to its error, unless that is long already: each level of a deep value would copy it.
@@ -53,172 +139,134 @@ func appendHead(b []byte, major byte, n uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(b, major|27), n)
 }
 
-func (f *Form) encode(b []byte, x any) ([]byte, error) {
-	if fields, ok := x.(map[string]any); ok && len(fields) == 1 {
-		for name, x := range fields {
-			if kind, ok := strings.CutPrefix(name, "$"); ok && !strings.Contains(kind, ":") {
-				return encodeKind(b, kind, x)
-			}
-		}
-	}
-	kind := f.kind
-	switch x := x.(type) {
-	case nil:
-		return append(b, majorOther<<5|22), nil
-	case bool:
-		if kind == "any" || kind == "bool" {
-			return append(b, must(plain.Marshal(x))...), nil
-		}
-	case json.Number:
-		if kind == "any" {
-			kind = "int"
-			if strings.ContainsAny(string(x), ".eE") {
-				kind = "float"
-			}
-		}
-		if kind == "int" || kind == "uint" || kind == "float" {
-			return encodeString(b, kind, string(x))
-		}
-	case string:
-		if kind == "any" {
-			kind = "text"
-		}
-		if f.elem == nil && f.parts == nil && f.tuple == nil && kind != "bool" {
-			return encodeString(b, kind, x)
-		}
-	case []any:
-		if kind == "any" || kind == "list" || kind == "tuple" {
-			b = appendHead(b, majorArray, uint64(len(x)))
-			for i, x := range x {
-				var err error
-				if b, err = f.element(uint64(i)).encode(b, x); err != nil {
-					return nil, inPart(fmt.Sprint("element ", i), err)
-				}
-			}
-			return b, nil
-		}
-	case map[string]any:
-		if kind == "any" || kind == "struct" || kind == "map" {
-			return f.encodeObject(b, x)
-		}
-	}
-	return nil, fmt.Errorf("%.100s is no %s", must(json.Marshal(x)), kind)
+// setHead writes a head in place of the byte that was left for it.
+func (p *parser) setHead(at int, major byte, n int) {
+	p.out = slices.Replace(p.out, at, at+1, appendHead(make([]byte, 0, 9), major, uint64(n))...)
 }
 
-// encodeObject encodes an object. Its keys have the order that Encode gives them.
-func (f *Form) encodeObject(b []byte, x map[string]any) ([]byte, error) {
-	type entry struct {
-		part
-		name string
-	}
-	entries := make([]entry, 0, len(x))
-	for name := range x {
-		if f.skips && f.parts[name].form == nil {
-			continue
+// array converts an array that has begun.
+func (p *parser) array(f *Form) error {
+	at, n := len(p.out), 0
+	for p.out = append(p.out, 0); p.from.PeekKind() != ']'; n++ {
+		if err := p.next(f.element(uint64(n))); err != nil {
+			return inPart(fmt.Sprint("element ", n), err)
 		}
-		p, err := f.part(name)
+	}
+	if p.exact && f.fixed && n != f.length {
+		return fmt.Errorf("there are %d elements, and the type has %d", n, f.length)
+	}
+	p.setHead(at, majorArray, n)
+	_, err := p.token()
+	return err
+}
+
+// object converts an object that has begun.
+func (p *parser) object(f *Form) error {
+	at, around := len(p.out), len(p.entries)
+	p.out = append(p.out, 0)
+	fits := f.kind == "any" || f.kind == "struct" || f.kind == "map"
+	for first := true; p.from.PeekKind() != '}'; first = false {
+		t, err := p.token()
 		if err != nil {
-			return nil, err
+			return err
 		}
-		entries = append(entries, entry{p, name})
-	}
-	slices.SortFunc(entries, func(a, b entry) int { return bytes.Compare(a.key, b.key) })
-	b = appendHead(b, majorMap, uint64(len(entries)))
-	for _, e := range entries {
-		var err error
-		if b, err = e.form.encode(append(b, e.key...), x[e.name]); err != nil {
-			return nil, inPart(e.name, err)
+		name := t.String()
+		if t, err = p.token(); err != nil {
+			return inPart(name, err)
+		}
+		kind, marked := strings.CutPrefix(name, "$")
+		marked = marked && first && !p.plain && !strings.Contains(kind, ":")
+		if marked && t.Kind() == '"' {
+			if t = t.Clone(); p.from.PeekKind() == '}' {
+				p.out = p.out[:at]
+				return p.marked(f, kind, t.String())
+			}
+		}
+		if !fits {
+			break
+		}
+		if err := p.entry(f, name, t); err != nil {
+			return err
+		}
+		if marked && p.from.PeekKind() == '}' {
+			return fmt.Errorf("$%.100s needs a string", kind)
 		}
 	}
-	return b, nil
+	if !fits {
+		return fmt.Errorf("an object is no %s", f.kind)
+	}
+	return p.endObject(f, at, around)
 }
 
-// part returns the key in CBOR for a name in JSON, and the form of its value.
-func (f *Form) part(name string) (p part, err error) {
-	p.form = anything
-	if f.elem != nil {
-		p.form = f.elem
-	}
-	kind := "text"
-	switch digits, number := strings.CutPrefix(name, "$int:"); {
-	case f.kind == "struct":
-		p, ok := f.parts[name]
-		if !ok {
-			return p, fmt.Errorf("there is no field %q, only %q", name, slices.Sorted(maps.Keys(f.parts)))
+// entry converts a name and the value that begins with a token.
+func (p *parser) entry(f *Form, name string, t jsontext.Token) (err error) {
+	if f.skips && f.parts[name].form == nil {
+		depth := p.from.StackDepth()
+		for open := t.Kind() == '{' || t.Kind() == '['; open && err == nil && p.from.StackDepth() >= depth; {
+			_, err = p.token()
 		}
-		return p, nil
+		return err
+	}
+	e := entry{begin: uint32(len(p.out))} //nolint:gosec // no text has gigabytes
+	form, err := p.key(f, name)
+	if err != nil {
+		return err
+	}
+	e.value = uint32(len(p.out)) //nolint:gosec // as above
+	if err := p.value(form, t); err != nil {
+		return inPart(name, err)
+	}
+	e.end = uint32(len(p.out)) //nolint:gosec // as above
+	p.entries = append(p.entries, e)
+	return nil
+}
+
+// endObject gives the keys the order that Encode gives them. The object begins at p.out[at], and its entries at p.entries[around].
+func (p *parser) endObject(f *Form, at, around int) error {
+	entries := p.entries[around:]
+	p.entries = p.entries[:around]
+	compare := func(a, b entry) int { return bytes.Compare(p.out[a.begin:a.value], p.out[b.begin:b.value]) }
+	sorted := slices.IsSortedFunc(entries, compare)
+	slices.SortFunc(entries, compare)
+	for i := 1; i < len(entries); i++ {
+		if compare(entries[i-1], entries[i]) == 0 {
+			name, _ := f.name(p.out[entries[i].begin:])
+			return fmt.Errorf("the name %.100q is there twice", name)
+		}
+	}
+	if !sorted {
+		p.scratch = slices.Grow(p.scratch[:0], len(p.out)-at)
+		for _, e := range entries {
+			p.scratch = append(p.scratch, p.out[e.begin:e.end]...)
+		}
+		copy(p.out[at+1:], p.scratch)
+	}
+	p.setHead(at, majorMap, len(entries))
+	_, err := p.token()
+	return err
+}
+
+// key converts a name to a key, and returns the form of its value.
+func (p *parser) key(f *Form, name string) (*Form, error) {
+	kind, text := "text", name
+	switch digits, number := strings.CutPrefix(name, "$int:"); {
+	case p.plain:
+	case f.kind == "struct":
+		field, ok := f.parts[name]
+		if !ok {
+			return nil, fmt.Errorf("there is no field %.100q, only %q", name, slices.Sorted(maps.Keys(f.parts)))
+		}
+		p.out = append(p.out, field.key...)
+		return field.form, nil
 	case number:
-		name, kind = digits, "int"
+		text, kind = digits, "int"
 	case strings.HasPrefix(name, "$cbor:"):
-		name, kind = name[len("$cbor:"):], "cbor"
+		text, kind = name[len("$cbor:"):], "cbor"
 	case f.key != nil && f.key.kind != "time": // a time is a text, as the program encodes it
 		kind = f.key.kind
 	}
-	if p.key, err = encodeString(nil, kind, name); err != nil {
-		err = fmt.Errorf("the name %q: %w", name, err)
+	if err := p.scalar(cmp.Or(f.key, anything), kind, text); err != nil {
+		return nil, fmt.Errorf("the name %.100q: %w", name, err)
 	}
-	return p, err
+	return cmp.Or(f.elem, anything), nil
 }
-
-// encodeKind encodes a value whose kind the JSON tells.
-func encodeKind(b []byte, kind string, x any) ([]byte, error) {
-	text, ok := x.(string)
-	switch {
-	case !ok:
-		return nil, fmt.Errorf("$%s needs a string", kind)
-	case kind == "time":
-		b = appendHead(b, majorTag, 0)
-	case kind != "int" && kind != "float" && kind != "bytes" && kind != "cbor":
-		return nil, fmt.Errorf("a name cannot begin with $, except $int, $float, $time, $bytes and $cbor: write it as $cbor: and the base64 of its CBOR")
-	}
-	return encodeString(b, kind, text)
-}
-
-// encodeString encodes a value of some kind, which is not an array or object.
-func encodeString(b []byte, kind, text string) ([]byte, error) {
-	switch kind {
-	case "text":
-		return append(appendHead(b, majorText, uint64(len(text))), text...), nil
-	case "time":
-		at, err := time.Parse(time.RFC3339Nano, text)
-		if err != nil {
-			return nil, fmt.Errorf("%.100q is no time as in 2026-01-02T03:04:05Z", text)
-		}
-		data, err := plain.Marshal(at)
-		if err != nil {
-			return nil, fmt.Errorf("the time %.100q: %w", text, err)
-		}
-		return append(b, data...), nil
-	case "int", "uint":
-		if len(text) > maxDigits {
-			return nil, fmt.Errorf("%.100q is no integer of at most %d digits", text, maxDigits)
-		}
-		x, ok := new(big.Int).SetString(text, 10)
-		if !ok {
-			return nil, fmt.Errorf("%.100q is no integer", text)
-		}
-		return append(b, must(plain.Marshal(x))...), nil
-	case "float":
-		x, err := strconv.ParseFloat(text, 64)
-		if err != nil {
-			return nil, fmt.Errorf("%.100q is no number of 64 bits", text)
-		}
-		return append(b, must(plain.Marshal(x))...), nil
-	case "bytes", "cbor":
-		data, err := base64.StdEncoding.DecodeString(text)
-		if err != nil {
-			return nil, fmt.Errorf("%.100q is no base64: %w", text, err)
-		}
-		if kind == "bytes" {
-			return append(appendHead(b, majorBytes, uint64(len(data))), data...), nil
-		}
-		if err := lenient.Wellformed(data); err != nil {
-			return nil, fmt.Errorf("$cbor: %w", err)
-		}
-		return append(b, data...), nil
-	}
-	return nil, fmt.Errorf("%.100q is no %s", text, kind)
-}
-
-// maxDigits limits the integers that are read, because the time for it grows with the square of their length.
-const maxDigits = 1000

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"math"
 	"math/big"
 	"reflect"
@@ -13,6 +14,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/fxamacker/cbor/v2"
 )
 
 // A Form converts the values of one type between CBOR and JSON:
@@ -39,13 +42,30 @@ import (
 //
 // Names that begin with $ have another meaning in all objects: "$int:5" is the integer 5 as a key in an any, and
 // "$cbor:ZCRpbnQ=" is any other key, such as the text "$int". A value that does not fit its type is written as in an any.
+// A value that is nested more than 500 levels deep is written as $cbor, because many programs could not read it.
+//
+// The method CBOR refuses JSON that would change on its way into the type:
+//
+//   - text that is not UTF-8, half a surrogate pair, and two names that are one key
+//   - null inside a value, except for a pointer, slice, map, any or time
+//   - another number of elements or bytes than an array has
+//   - a number that a float cannot hold; only a fraction or a number with an exponent is rounded
+//
+// It also refuses a value that is nested more than 1,000 levels deep.
 type Form struct {
 	kind  string // as in Schema.Fields, without the length of an array
 	elem  *Form  // of a list or map
 	key   *Form  // of a map; nil: not known
 	parts map[string]part
 	tuple []*Form
-	skips bool // CBOR leaves out the fields that a struct lacks
+	skips bool // the parser leaves out the fields that a struct lacks
+
+	// Only the form of a Go type has these facts.
+	needed bool  // the type has no nil
+	fixed  bool  // the type is an array
+	length int   // of an array
+	bits   int   // of a float
+	size   int64 // of a value in memory, with the target of a pointer
 }
 
 // part is a field of a struct.
@@ -54,18 +74,28 @@ type part struct {
 	form *Form
 }
 
-var anything = &Form{kind: "any"}
+var anything = &Form{kind: "any", bits: 64, size: 16}
 
 // FormOf returns the form of a Go type, which CheckType accepts.
 func FormOf(t reflect.Type) *Form { return formOf(t, map[reflect.Type]*Form{}) }
 
 func formOf(t reflect.Type, known map[reflect.Type]*Form) *Form {
-	t = indirect(t)
 	if f := known[t]; f != nil {
 		return f
 	}
-	f := &Form{kind: withoutLength(kindText(t))}
+	f := &Form{bits: 64}
 	known[t] = f
+	pointer := t.Kind() == reflect.Pointer
+	t = indirect(t)
+	kind := kindText(t)
+	f.kind, f.size = withoutLength(kind), int64(t.Size()) //nolint:gosec // no type is that large
+	f.needed = !pointer && f.kind != "any" && f.kind != "time" && t.Kind() != reflect.Slice && t.Kind() != reflect.Map
+	if f.fixed = kind != f.kind; f.fixed {
+		f.length = t.Len()
+	}
+	if t.Kind() == reflect.Float32 && f.kind == "float" {
+		f.bits = 32
+	}
 	switch f.kind {
 	case "list":
 		f.elem = formOf(t.Elem(), known)
@@ -176,7 +206,9 @@ const indefinite = 31
 
 // AppendJSON appends the JSON of an encoded value. Data that are no CBOR become $bytes.
 func (f *Form) AppendJSON(b, data []byte) []byte {
-	if lenient.Wellformed(data) != nil {
+	if err := writable.Wellformed(data); errors.As(err, new(*cbor.MaxNestedLevelError)) {
+		return anything.appendString(b, "cbor", base64.StdEncoding.EncodeToString(data))
+	} else if err != nil {
 		return anything.appendString(b, "bytes", base64.StdEncoding.EncodeToString(data))
 	}
 	b, _ = f.append(b, data)

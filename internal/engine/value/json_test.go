@@ -134,7 +134,7 @@ func TestJSON(t *testing.T) {
 		`{"at":"x"}`:                               `there is no field "at", only ["At" "ByHour" "ID" "Lines" "Note" "Owner" "Photo" "Ratio"]`,
 		`{"At":"yesterday"}`:                       `At: "yesterday" is no time as in 2026-01-02T03:04:05Z`,
 		`{"Lines":[{"Cents":1.5}]}`:                `Lines: element 0: Cents: "1.5" is no integer`,
-		`{"Lines":{}}`:                             `Lines: {} is no list`,
+		`{"Lines":{}}`:                             `Lines: an object is no list`,
 		`{"Photo":"?"}`:                            `Photo: "?" is no base64: illegal base64 data at input byte 0`,
 		`{"ByHour":{"x":"y"}}`:                     `ByHour: the name "x": "x" is no integer`,
 		`{"Note":{"$x":"y"}}`:                      `Note: a name cannot begin with $, except $int, $float, $time, $bytes and $cbor: write it as $cbor: and the base64 of its CBOR`,
@@ -158,17 +158,21 @@ func FuzzJSON(f *testing.F) {
 			require.True(t, json.Valid(s.Form().AppendJSON(nil, data)))
 		}
 		out := form.AppendJSON(nil, data)
-		back, err := form.CBOR(out)
-		require.NoError(t, err, "%s", out)
-		require.NoError(t, lenient.Wellformed(back))
+		require.True(t, json.Valid(out))
+		if back, err := form.CBOR(out); err == nil {
+			require.NoError(t, lenient.Wellformed(back))
+		} else {
+			require.Regexp(t, `is there twice|^\$cbor: `, err, "%s", out) // Encode makes no such data
+		}
 		if data, err := form.CBOR(text); err == nil {
 			require.NoError(t, lenient.Wellformed(data))
+			require.Positive(t, form.Footprint(data))
 		}
 	})
 }
 
 func TestErrorOfADeepValueIsShort(t *testing.T) {
-	_, err := FormOf(reflect.TypeFor[any]()).CBOR([]byte(strings.Repeat(`[{"a":`, 1500) + `{"$int":"x"}` + strings.Repeat("}]", 1500)))
+	_, err := FormOf(reflect.TypeFor[any]()).CBOR([]byte(strings.Repeat(`[{"a":`, 450) + `{"$int":"x"}` + strings.Repeat("}]", 450)))
 	require.ErrorContains(t, err, "no integer")
 	require.Less(t, len(err.Error()), 1200)
 }

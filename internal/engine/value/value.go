@@ -12,16 +12,23 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// maxNested is how deep a value can be nested.
-const maxNested = math.MaxUint16
+// These say how deep a value can be nested.
+const (
+	maxNested  = math.MaxUint16
+	maxRead    = 1000 // in the JSON that Form reads; each level takes room on the stack
+	maxWritten = 500  // in the JSON that Form writes
+)
 
 var (
 	plain = must(encodeOptions(cbor.EncTagNone).EncMode())
 	// marked marks times, so that they can be told from text in an any.
 	marked = must(encodeOptions(cbor.EncTagRequired).EncMode())
 	// strict and lenient accept all that plain makes.
-	strict  = must(decodeOptions(cbor.ExtraDecErrorUnknownField).DecMode())
-	lenient = must(decodeOptions(cbor.ExtraDecErrorNone).DecMode())
+	strict  = must(decodeOptions(cbor.ExtraDecErrorUnknownField, maxNested).DecMode())
+	lenient = must(decodeOptions(cbor.ExtraDecErrorNone, maxNested).DecMode())
+	// readable and writable check the depth for Form.
+	readable = must(decodeOptions(cbor.ExtraDecErrorNone, maxRead).DecMode())
+	writable = must(decodeOptions(cbor.ExtraDecErrorNone, maxWritten).DecMode())
 )
 
 func encodeOptions(times cbor.EncTagMode) cbor.EncOptions {
@@ -31,11 +38,11 @@ func encodeOptions(times cbor.EncTagMode) cbor.EncOptions {
 	return o
 }
 
-func decodeOptions(errors cbor.ExtraDecErrorCond) cbor.DecOptions {
+func decodeOptions(errors cbor.ExtraDecErrorCond, levels int) cbor.DecOptions {
 	return cbor.DecOptions{
 		ExtraReturnErrors: errors, UTF8: cbor.UTF8DecodeInvalid,
 		TextUnmarshaler:  cbor.TextUnmarshalerTextString,
-		MaxArrayElements: math.MaxInt32, MaxMapPairs: math.MaxInt32, MaxNestedLevels: maxNested,
+		MaxArrayElements: math.MaxInt32, MaxMapPairs: math.MaxInt32, MaxNestedLevels: levels,
 	}
 }
 
