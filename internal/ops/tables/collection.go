@@ -35,9 +35,6 @@ func (e *UndescribedError) Error() string {
 	return fmt.Sprintf("the rows of %v have no description of their types: programs of this version store one with their next write, except for locks", e.Table)
 }
 
-// indexPart is the part of a Map with its indexes, by name.
-const indexPart = 0x7f
-
 // maxOwnKeys limits the keys of its own for which a collection is found.
 const maxOwnKeys = 8
 
@@ -170,50 +167,6 @@ func (c *Collection) bounds(s Selection) (from, to string, err error) {
 	return from, max(from, to), err
 }
 
-// indexed returns the range of the rows of an index that have a value. The key of each ends with the key of a row in the
-// collection.
-func (c *Collection) indexed(v machine.View, s Selection) (from, to string) {
-	prefix := c.table.prefix() + string([]byte{indexPart, byte(c.own)}) + c.of
-	prefix += string(state.AppendKey(nil, reflect.ValueOf(s.Index)))
-	for _, by := range append(guess(s.By), guessStruct(s.By)...) {
-		from, to = prefix+by, state.End(prefix+by)
-		found := false
-		machine.StateTx(v).Scan(from, to, false, func(key string, _ []byte) bool {
-			rest, err := state.ParseKey(key[len(from):], reflect.New(c.keys[c.own].Type).Elem())
-			found = err == nil && rest == ""
-			return false
-		})
-		if found {
-			return from, to
-		}
-	}
-	return "", ""
-}
-
-// maxFields limits the fields of an index's value, because each may have several types.
-const maxFields = 5
-
-// guessStruct returns the encodings of all structs whose fields are written as the elements of a JSON array.
-func guessStruct(text string) []string {
-	var fields []json.RawMessage
-	if json.Unmarshal([]byte(text), &fields) != nil || len(fields) == 0 || len(fields) > maxFields {
-		return nil
-	}
-	all := []string{""}
-	for _, field := range fields {
-		unquoted := string(field)
-		_ = json.Unmarshal(field, &unquoted) // other values than strings stay as they are
-		var longer []string
-		for _, end := range guess(unquoted) {
-			for _, begin := range all {
-				longer = append(longer, begin+end)
-			}
-		}
-		all = longer
-	}
-	return all
-}
-
 // form returns the form of a row. A Queue describes only the values of its jobs. It differs from a Map by the rows of its
 // second part, which has the order of the jobs.
 func (c *Collection) form(v machine.View, data []byte) *value.Form {
@@ -264,7 +217,7 @@ func (c *Collection) record(v machine.View, key string, data []byte) Record {
 type Page struct {
 	After string // the ID of a Record: only rows behind it
 	Limit int    // of the rows
-	Bytes int    // of their values together, unless the first one is larger
+	Bytes int    // of their keys and values together, unless the first one is larger
 }
 
 // Records returns rows in the order of their keys, and whether there are more.
@@ -284,8 +237,10 @@ func (c *Collection) Records(v machine.View, s Selection, p Page) (rows []Record
 	if err != nil {
 		return nil, false, fmt.Errorf("after is not the id of a row: %w", err)
 	}
-	if after := c.table.prefix() + string(place); strings.HasPrefix(after, prefix) {
-		from = max(from, begin+after[len(prefix):]+"\x00")
+	if after, ok := strings.CutPrefix(c.table.prefix()+string(place), prefix); ok {
+		from = max(from, begin+after+"\x00")
+	} else if p.After != "" {
+		return nil, false, errors.New("after is not the id of a row of this collection")
 	}
 	size, tx := 0, machine.StateTx(v)
 	if to == from+"\x00" { // one row, which the cache may have
@@ -302,11 +257,12 @@ func (c *Collection) Records(v machine.View, s Selection, p Page) (rows []Record
 				return true
 			}
 		}
-		if more = len(rows) > 0 && (len(rows) >= p.Limit || size+len(data) > p.Bytes); more {
+		if more = len(rows) > 0 && (len(rows) >= p.Limit || size+len(key)+len(data) > p.Bytes); more {
 			return false
 		}
-		size += len(data)
-		rows = append(rows, c.record(v, key, data))
+		r := c.record(v, key, data)
+		size += len(r.ID) + len(r.Key) + len(r.Value) // JSON can be many times as long as the data
+		rows = append(rows, r)
 		return true
 	})
 	return rows, more, nil

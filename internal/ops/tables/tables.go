@@ -62,7 +62,7 @@ type Query struct {
 	Table Table
 	After []byte // the ID of a row: only rows behind it
 	Limit int    // of the rows
-	Bytes int    // of their values together, unless the first one is larger
+	Bytes int    // of their keys and values together, unless the first one is larger
 }
 
 // Rows returns rows in the order of their keys, and whether there are more.
@@ -73,11 +73,12 @@ func Rows(v machine.View, q Query) (rows []Row, more bool) {
 		from += string(q.After) + "\x00"
 	}
 	machine.StateTx(v).Scan(from, state.End(prefix), false, func(key string, data []byte) bool {
-		if more = len(rows) > 0 && (len(rows) >= q.Limit || size+len(data) > q.Bytes); more {
+		if more = len(rows) > 0 && (len(rows) >= q.Limit || size+len(key)+len(data) > q.Bytes); more {
 			return false
 		}
-		size += len(data)
-		rows = append(rows, row(key[len(prefix):], data))
+		r := row(key[len(prefix):], data)
+		size += len(r.ID) + len(r.Key) + len(r.Value)
+		rows = append(rows, r)
 		return true
 	})
 	return rows, more
