@@ -29,14 +29,14 @@ type AccessControl interface {
 
 // AccessRequest is the body of a POST to /v1/access/….
 type AccessRequest struct {
-	Name        string        `json:"name,omitempty"`         // of an invitation or a token
-	Right       logmesh.Right `json:"right,omitempty"`        // invite, set, token
-	Peer        codec.PeerID  `json:"peer,omitempty"`         // set
-	Nodes       int           `json:"nodes,omitempty"`        // invite: how many nodes it admits; -1: any number
-	Expires     Span          `json:"expires,omitempty"`      // invite: how long it admits nodes; -1: for ever
-	For         Span          `json:"for,omitempty"`          // invite, set, token: how long the right lasts
-	Ephemeral   bool          `json:"ephemeral,omitempty"`    // invite
-	RemoveNodes bool          `json:"remove_nodes,omitempty"` // revoke: also remove the nodes that came by the invitation
+	Name        string        `json:"name,omitempty"`                // of an invitation or a token
+	Right       logmesh.Right `json:"right,omitempty"`               // invite, set, token
+	Peer        codec.PeerID  `json:"peer,omitempty"`                // set
+	Nodes       int           `json:"nodes,omitempty" refuse:"zero"` // invite: how many nodes it admits; -1: any number
+	Expires     Span          `json:"expires,omitempty"`             // invite: how long it admits nodes; -1: for ever
+	For         Span          `json:"for,omitempty"`                 // invite, set, token: how long the right lasts
+	Ephemeral   bool          `json:"ephemeral,omitempty"`           // invite
+	RemoveNodes bool          `json:"remove_nodes,omitempty"`        // revoke: also remove the nodes that came by the invitation
 }
 
 // Span is a length of time as text, as in 12h or 7d.
@@ -72,7 +72,21 @@ type AccessChanges struct {
 	Changes []logmesh.AccessChange `json:"changes"` // oldest first
 }
 
-const accessExample = `send {"name":"web","right":"read"}`
+// accessFields has the fields of an AccessRequest that each route takes.
+var accessFields = map[string][]string{
+	"invite":   {"name", "right", "nodes", "expires", "for", "ephemeral"},
+	"token":    {"name", "right", "for"},
+	"set":      {"peer", "right", "for"},
+	"revoke":   {"name", "remove_nodes"},
+	"restrict": nil,
+}
+
+func accessRequestOf(r *http.Request, body []byte) (q AccessRequest, err error) {
+	if err := decode(body, `send {"name":"web","right":"read"}`, &q); err != nil {
+		return q, err
+	}
+	return q, onlyFields(q, accessFields[path.Base(r.URL.Path)])
+}
 
 func (s *Server) access(r *http.Request, _ []byte) (any, error) {
 	return s.node.Access.Access(r.Context())
@@ -85,20 +99,17 @@ func (s *Server) keys(r *http.Request, _ []byte) (any, error) {
 const maxChanges = 10_000
 
 func (s *Server) accessLog(r *http.Request, _ []byte) (any, error) {
-	limit := 100
-	if given := r.URL.Query().Get("limit"); given != "" {
-		var err error
-		if limit, err = strconv.Atoi(given); err != nil || limit < 1 || limit > maxChanges {
-			return nil, fail(CodeBadRequest, "", "limit must be from 1 to %d", maxChanges)
-		}
+	limit, err := numberOf(r, "limit", defaultItems, 1, maxChanges)
+	if err != nil {
+		return nil, err
 	}
 	changes, err := s.node.Access.AccessLog(r.Context(), limit)
 	return AccessChanges{append([]logmesh.AccessChange{}, changes...)}, err
 }
 
 func (s *Server) invite(r *http.Request, body []byte) (any, error) {
-	var q AccessRequest
-	if err := decode(body, accessExample, &q); err != nil {
+	q, err := accessRequestOf(r, body)
+	if err != nil {
 		return nil, err
 	}
 	t, err := s.node.Access.Invite(r.Context(), logmesh.Invitation{
@@ -111,8 +122,8 @@ func (s *Server) invite(r *http.Request, body []byte) (any, error) {
 }
 
 func (s *Server) newToken(r *http.Request, body []byte) (any, error) {
-	var q AccessRequest
-	if err := decode(body, accessExample, &q); err != nil {
+	q, err := accessRequestOf(r, body)
+	if err != nil {
 		return nil, err
 	}
 	token, err := s.node.Access.NewToken(r.Context(), q.Name, q.Right, time.Duration(q.For))
@@ -121,11 +132,10 @@ func (s *Server) newToken(r *http.Request, body []byte) (any, error) {
 
 // changeAccess changes rights, and answers with all of them.
 func (s *Server) changeAccess(r *http.Request, body []byte) (any, error) {
-	var q AccessRequest
-	if err := decode(body, accessExample, &q); err != nil {
+	q, err := accessRequestOf(r, body)
+	if err != nil {
 		return nil, err
 	}
-	var err error
 	switch a := s.node.Access; path.Base(r.URL.Path) {
 	case "restrict":
 		err = a.Restrict(r.Context())

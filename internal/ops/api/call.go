@@ -1,6 +1,7 @@
 package api
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"net/http"
 	"reflect"
@@ -57,7 +58,7 @@ func (s *Server) call(r *http.Request, body []byte) (any, error) {
 	if id == "" {
 		result, err = machine.CallLocal(r.Context(), host, name, argument)
 	} else {
-		result, err = s.once(r.Context(), id, append([]byte(name+"\n"), argument...), func(tx *machine.Tx) ([]byte, error) {
+		result, err = s.once(r.Context(), id, sha256.Sum256(append([]byte(name+"\n"), argument...)), func(tx *machine.Tx) ([]byte, error) {
 			return machine.RunLocal(tx, name, argument)
 		})
 	}

@@ -58,7 +58,8 @@ func TestConditions(t *testing.T) {
 			if writes {
 				want = c.write
 			}
-			status, body, _ := b.send(t, method, "/v1/kv/k", "new", header...)
+			value := map[string]string{"PUT": "new"}[method]
+			status, body, _ := b.send(t, method, "/v1/kv/k", value, header...)
 			require.Equal(t, want, status, "%s %v: %s", method, header, body)
 			v, err := b.client.Get(t.Context(), "k", api.Strong)
 			require.NoError(t, err)
@@ -66,7 +67,7 @@ func TestConditions(t *testing.T) {
 			if want = c.absent; !writes {
 				want = map[bool]int{true: 400, false: 404}[c.read == 400] // without a value, GET ignores the conditions
 			}
-			status, body, _ = b.send(t, method, "/v1/kv/none", "new", header...)
+			status, body, _ = b.send(t, method, "/v1/kv/none", value, header...)
 			require.Equal(t, want, status, "%s %v where nothing is: %s", method, header, body)
 		}
 	}

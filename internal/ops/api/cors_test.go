@@ -111,7 +111,7 @@ func TestPrefix(t *testing.T) {
 			r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, server.URL+"/logmesh"+path, strings.NewReader(path))
 			require.NoError(t, err)
 			if !strings.Contains(path, "kv") {
-				r.Method = http.MethodGet
+				r.Method, r.Body, r.ContentLength = http.MethodGet, nil, 0
 			}
 			resp, err := http.DefaultClient.Do(r)
 			require.NoError(t, err)

@@ -31,6 +31,11 @@ type MemberChange struct {
 	KeepInvitation bool `json:"keep_invitation,omitempty"` // remove: the invitation by which the member came does not end
 }
 
+// changeFields has the fields of a MemberChange that each route takes.
+var changeFields = map[string][]string{
+	"remove": {"raft_id", "keep_invitation"}, "promote": {"raft_id", "instead"}, "transfer": {"raft_id"}, "target": {"voters"},
+}
+
 func (s *Server) members(_ *http.Request, _ []byte) (any, error) {
 	return s.node.Members.Members(), nil
 }
@@ -45,7 +50,10 @@ func (s *Server) change(r *http.Request, body []byte) (any, error) {
 	if target := what == "target"; target != (c.RaftID == 0) || target != (c.Voters != 0) {
 		return nil, fail(CodeBadRequest, `target takes {"voters":5}, the others {"raft_id":"0123456789abcdef"}`, "a change with the wrong fields")
 	}
-	var err error
+	err := onlyFields(c, changeFields[what])
+	if err != nil {
+		return nil, err
+	}
 	switch m := s.node.Members; what {
 	case "remove":
 		if c.KeepInvitation {

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/value"
 	"github.com/logmesh/logmesh/mesh"
 	"github.com/logmesh/logmesh/status"
 )
@@ -41,8 +41,8 @@ type MeshItem struct {
 // MeshCall is a call of a function.
 type MeshCall struct {
 	Function string          `json:"function"`
-	Members  bool            `json:"members,omitempty"` // it is the group's function, not the network's
-	Argument json.RawMessage `json:"argument"`          // becomes CBOR
+	Members  bool            `json:"members,omitempty"`  // it is the group's function, not the network's
+	Argument json.RawMessage `json:"argument,omitempty"` // becomes CBOR. Default: null
 }
 
 func (n *Node) services() []status.MeshService {
@@ -78,7 +78,7 @@ func valueText(b []byte) string {
 
 // meshTail sends the items of a stream until the client disconnects.
 func (s *Server) meshTail(w http.ResponseWriter, r *http.Request, _ []byte) error {
-	name := r.URL.Query().Get("stream")
+	name := r.Form.Get("stream")
 	if err := mesh.CheckName(name); err != nil {
 		return fail(CodeBadRequest, "GET /v1/mesh lists the streams", "stream: %v", err)
 	}
@@ -97,16 +97,16 @@ func (s *Server) meshTail(w http.ResponseWriter, r *http.Request, _ []byte) erro
 
 // meshCall calls a function and sends its results. The last event is the error, or "end".
 func (s *Server) meshCall(w http.ResponseWriter, r *http.Request, body []byte) error {
-	var c MeshCall
-	if err := json.Unmarshal(body, &c); err != nil {
-		return fail(CodeBadRequest, `send {"function": "NAME", "argument": …}`, "the request is no call: %v", err)
+	c := MeshCall{Argument: []byte("null")}
+	if err := decode(body, `send {"function": "NAME", "argument": …}`, &c); err != nil {
+		return err
 	}
 	if err := mesh.CheckName(c.Function); err != nil {
 		return fail(CodeBadRequest, "GET /v1/mesh lists the functions", "function: %v", err)
 	}
-	argument, err := valueOf(c.Argument)
+	argument, err := value.PlainCBOR(c.Argument)
 	if err != nil {
-		return fail(CodeBadRequest, "", "the argument is no JSON: %v", err)
+		return fail(CodeBadRequest, "", "the argument: %v", err)
 	}
 	timeout, err := durationOf(r, "timeout", defaultTimeout, time.Millisecond, maxTimeout)
 	if err != nil {
@@ -115,7 +115,7 @@ func (s *Server) meshCall(w http.ResponseWriter, r *http.Request, body []byte) e
 	return s.serveStream(w, r, s.watchers, func(st *stream) {
 		ctx, cancel := context.WithTimeout(st.ctx, timeout)
 		defer cancel()
-		for b, err := range (mesh.Function[any, []byte]{Name: c.Function}).CallSeq(ctx, s.meshHost(c.Members), argument) {
+		for b, err := range (mesh.Function[[]byte, []byte]{Name: c.Function}).CallSeq(ctx, s.meshHost(c.Members), argument) {
 			if err != nil {
 				e := fail(CodeRejected, "", "%v", err)
 				if ctx.Err() != nil {
@@ -130,43 +130,6 @@ func (s *Server) meshCall(w http.ResponseWriter, r *http.Request, body []byte) e
 		}
 		_ = st.eventJSON("", "end", struct{}{}) // as above
 	})
-}
-
-// valueOf decodes JSON, with whole numbers as integers. Nothing is null.
-func valueOf(data []byte) (any, error) {
-	if len(data) == 0 {
-		return nil, nil
-	}
-	d := json.NewDecoder(bytes.NewReader(data))
-	d.UseNumber()
-	var v any
-	if err := d.Decode(&v); err != nil {
-		return nil, err
-	}
-	return numbers(v), nil
-}
-
-func numbers(v any) any {
-	switch v := v.(type) {
-	case json.Number:
-		if n, err := v.Int64(); err == nil {
-			return n
-		}
-		if n, err := strconv.ParseUint(v.String(), 10, 64); err == nil {
-			return n
-		}
-		x, _ := v.Float64()
-		return x
-	case []any:
-		for i := range v {
-			v[i] = numbers(v[i])
-		}
-	case map[string]any:
-		for key := range v {
-			v[key] = numbers(v[key])
-		}
-	}
-	return v
 }
 
 // Mesh returns the nodes of the network, and what they offer.

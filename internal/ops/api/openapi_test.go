@@ -375,10 +375,10 @@ func visits() map[string][]visit {
 		visit{"GET", "/v1/kv/none", "", nil, nil, 404}, visit{"GET", "/v1/kv/k", "", []string{"If-None-Match", api.ETag([]byte("v"))}, nil, 304},
 		visit{"GET", "/v1/kv/k", "", []string{"If-Match", `"no"`}, nil, 412},
 		visit{"GET", "/v1/kv/" + strings.Repeat("k", api.MaxKey+1), "", nil, nil, 413})
-	for _, method := range []string{"PUT", "DELETE"} {
+	for method, value := range map[string]string{"PUT": "v", "DELETE": ""} {
 		of := strings.ToLower(method) + " /v1/kv/{key}"
-		out[of] = append(append(out[of], failedWrites(method, "/v1/kv/k", "v")...),
-			visit{method, "/v1/kv/k", "v", []string{"If-Match", `"no"`}, nil, 412})
+		out[of] = append(append(out[of], failedWrites(method, "/v1/kv/k", value)...),
+			visit{method, "/v1/kv/k", value, []string{"If-Match", `"no"`}, nil, 412})
 	}
 	out["delete /v1/kv/{key}"] = append(out["delete /v1/kv/{key}"], visit{"DELETE", "/v1/kv/" + strings.Repeat("k", api.MaxKey+1), "", nil, nil, 413})
 	return out

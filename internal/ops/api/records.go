@@ -24,7 +24,7 @@ type collection struct {
 }
 
 func collectionOf(r *http.Request) (c collection, err error) {
-	q := queryOf(r)
+	q := r.Form
 	c.table, c.of = tables.Table{Machine: q.Get("machine"), Name: q.Get("table")}, q.Get("of")
 	c.rows = tables.Selection{Key: q.Get("key"), From: q.Get("from"), To: q.Get("to"), Index: q.Get("index"), By: q.Get("by")}
 	c.rows.EmptyKey = q.Has("key") && c.rows.Key == ""
@@ -41,9 +41,6 @@ func collectionOf(r *http.Request) (c collection, err error) {
 
 // records returns a page of a table in JSON.
 func (s *Server) records(r *http.Request, _ []byte) (any, error) {
-	if err := parameters(r, "machine", "table", "of", "key", "from", "to", "index", "by", "after", "limit", "read", "min_index", "timeout"); err != nil {
-		return nil, err
-	}
 	c, err := collectionOf(r)
 	if err != nil {
 		return nil, err
@@ -52,7 +49,7 @@ func (s *Server) records(r *http.Request, _ []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := tables.Page{After: queryOf(r).Get("after"), Bytes: pageBytes}
+	p := tables.Page{After: r.Form.Get("after"), Bytes: pageBytes}
 	if p.Limit, err = numberOf(r, "limit", defaultItems, 1, MaxPage); err != nil {
 		return nil, err
 	}

@@ -39,6 +39,18 @@ func asJSON(f func(s *Server, r *http.Request, body []byte) (any, error)) handle
 	}
 }
 
+// withoutFields returns a handler for a POST whose body must say nothing.
+func withoutFields(h handler) handler {
+	return func(s *Server, w http.ResponseWriter, r *http.Request, body []byte) error {
+		if !isEmpty(body) {
+			if err := decode(body, "send {}", &struct{}{}); err != nil {
+				return err
+			}
+		}
+		return h(s, w, r, body)
+	}
+}
+
 type kind int
 
 const (
@@ -73,7 +85,7 @@ var routes = map[string]route{
 	"/v1/events":             {reading, streamed, (*Server).events},
 	"/v1/kv":                 {[]string{http.MethodGet, http.MethodHead, http.MethodPost}, limited, asJSON((*Server).serveKeys)},
 	"/v1/kv/{key}":           {[]string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodDelete}, limited, (*Server).serveKey},
-	"/v1/leave":              {onlyPost, limited, asJSON((*Server).leave)},
+	"/v1/leave":              {onlyPost, limited, withoutFields(asJSON((*Server).leave))},
 	"/v1/live":               {reading, streamed, (*Server).live},
 	"/v1/members":            {reading, limited, asJSON((*Server).members)},
 	"/v1/members/promote":    {onlyPost, limited, asJSON((*Server).change)},
@@ -93,9 +105,9 @@ var routes = map[string]route{
 	"/v1/tables":             {reading, limited, asJSON((*Server).tables)},
 	"/v1/transaction":        {onlyPost, limited, asJSON((*Server).transaction)},
 	"/v1/tune":               {onlyPost, simple, asJSON((*Server).tune)},
-	"/v1/verify":             {onlyPost, limited, asJSON((*Server).verify)},
+	"/v1/verify":             {onlyPost, limited, withoutFields(asJSON((*Server).verify))},
 	"/v1/watch":              {reading, streamed, (*Server).watchTable},
-	"/v1/watch/ticket":       {onlyPost, simple, (*Server).newTicket},
+	"/v1/watch/ticket":       {onlyPost, simple, withoutFields((*Server).newTicket)},
 }
 
 // routeOf returns the path of a request in routes, or "other". It does not use

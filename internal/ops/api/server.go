@@ -183,10 +183,8 @@ func (s *Server) serve(w *answerWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if r.Method == http.MethodPost && len(r.Header.Values("If-Match")) != 0 { // paths with POST have no tags
-		return fail(CodePrecondition, "leave out If-Match: only values have an ETag", "%s has no entity tag", r.URL.Path)
-	}
-	to, ok := routes[routeOf(r)]
+	route := routeOf(r)
+	to, ok := routes[route]
 	if !ok {
 		hint := "GET /v1/openapi.json describes the API"
 		if !strings.HasPrefix(r.URL.Path, "/v1/") {
@@ -198,6 +196,9 @@ func (s *Server) serve(w *answerWriter, r *http.Request) error {
 		allow := strings.Join(to.methods, ", ")
 		w.Header().Set("Allow", allow)
 		return fail(CodeMethod, "", "%s is not offered here, only %s", r.Method, allow)
+	}
+	if r, err = checkRequest(r, route, body); err != nil {
+		return err
 	}
 	if to.kind == limited {
 		return s.limited(w, r, func(r *http.Request) error { return to.serve(s, w, r, body) })

@@ -3,15 +3,11 @@ package api
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
-
-	"github.com/logmesh/logmesh/internal/engine/text"
 )
 
 // These limits apply to the bodies of requests.
@@ -101,10 +97,6 @@ func (s *Server) takeLarge(ctx context.Context, w *answerWriter, client *place) 
 // limited handles a request with a timeout, and limits the number of simultaneous
 // requests.
 func (s *Server) limited(w *answerWriter, r *http.Request, do func(*http.Request) error) error {
-	r = r.WithContext(r.Context())
-	if query, err := url.ParseQuery(r.URL.RawQuery); err == nil {
-		r.Form = query // for queryOf
-	}
 	timeout, err := durationOf(r, "timeout", defaultTimeout, 1, maxTimeout)
 	if err != nil {
 		return err
@@ -119,7 +111,7 @@ func (s *Server) limited(w *answerWriter, r *http.Request, do func(*http.Request
 	}
 	err = w.take(ctx, s.slots.requests)
 	// A plain PUT reads no value, and its own is in memory already. Many of them share one sync.
-	if plain := r.Method == http.MethodPut && r.Header["If-Match"] == nil && r.Header["If-None-Match"] == nil; err == nil && !plain {
+	if plain := r.Method == http.MethodPut && r.Header["If-Match"] == nil && r.Header["If-None-Match"] == nil && r.Header[requestHeader] == nil; err == nil && !plain {
 		err = w.take(ctx, s.slots.active)
 	}
 	if err != nil {
@@ -176,13 +168,3 @@ func (w *answerWriter) Write(p []byte) (int, error) {
 
 // Unwrap supports http.ResponseController.
 func (w *answerWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
-
-// decode decodes the JSON of a request. hint says what to send.
-func decode(body []byte, hint string, into any) error {
-	from := json.NewDecoder(text.NewReader(bytes.NewReader(body))) // encoding/json would change text that is not UTF-8
-	from.DisallowUnknownFields()
-	if err := from.Decode(into); err != nil {
-		return fail(CodeBadRequest, hint, "bad request: %v", err)
-	}
-	return nil
-}

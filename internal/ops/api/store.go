@@ -79,7 +79,7 @@ type Page struct {
 // Item is a key with its value.
 type Item struct {
 	Key   string `json:"key"`
-	Value []byte `json:"value_base64,omitempty"`
+	Value []byte `json:"value_base64,omitempty" refuse:"null"`
 }
 
 // ETag is the entity tag of a value.

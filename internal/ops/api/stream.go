@@ -82,7 +82,7 @@ func appendEvent(b []byte, id, name string, data []byte) []byte {
 
 // lastEventID returns the id of the event after which a client wants to continue, or "".
 func lastEventID(r *http.Request) string {
-	return cmp.Or(r.Header.Get("Last-Event-ID"), r.URL.Query().Get("after"))
+	return cmp.Or(r.Header.Get("Last-Event-ID"), r.Form.Get("after"))
 }
 
 // event sends an event with one line of data. id may be empty.

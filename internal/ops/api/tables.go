@@ -36,7 +36,7 @@ type RowQuery struct {
 
 // tables returns the tables of the group.
 func (s *Server) tables(r *http.Request, _ []byte) (any, error) {
-	read, err := s.tablesReadOf(r)
+	read, err := s.readOf(r)
 	if err != nil {
 		return nil, err
 	}
@@ -49,17 +49,20 @@ func (s *Server) tables(r *http.Request, _ []byte) (any, error) {
 
 // rows returns a page of a table.
 func (s *Server) rows(r *http.Request, _ []byte) (any, error) {
-	read, err := s.tablesReadOf(r)
+	read, err := s.readOf(r)
 	if err != nil {
 		return nil, err
 	}
-	values := r.URL.Query()
+	values := r.Form
 	q := tables.Query{Table: tables.Table{Machine: values.Get("machine"), Name: values.Get("table")}, Bytes: pageBytes}
 	if q.After, err = base64.RawURLEncoding.DecodeString(values.Get("after")); err != nil {
 		return nil, fail(CodeBadRequest, "use the id of a row", "after is not base64url: %v", err)
 	}
 	if q.Limit, err = numberOf(r, "limit", defaultItems, 1, MaxPage); err != nil {
 		return nil, err
+	}
+	if values.Has("key") && len(q.After) > 0 {
+		return nil, fail(CodeBadRequest, "", "select rows in one way: by key, or by after")
 	}
 	page := Rows{Rows: []tables.Row{}}
 	err = groupStore{s.node.Tables}.view(r.Context(), read, func(v machine.View) {
@@ -72,13 +75,6 @@ func (s *Server) rows(r *http.Request, _ []byte) (any, error) {
 		}
 	})
 	return page, err
-}
-
-func (s *Server) tablesReadOf(r *http.Request) (Read, error) {
-	if err := parameters(r, "machine", "table", "key", "after", "limit", "read", "timeout"); err != nil {
-		return "", err
-	}
-	return s.readOf(r)
 }
 
 // Tables lists the tables of the group.

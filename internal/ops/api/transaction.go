@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -25,9 +26,9 @@ type Condition struct {
 	Key    string `json:"key"`
 	Exists *bool  `json:"exists,omitempty"`
 	Value  []byte `json:"value_base64,omitempty"`
-	ETag   string `json:"etag,omitempty"` // as GET /v1/kv/KEY returns it
+	ETag   string `json:"etag,omitempty" refuse:"zero"` // as GET /v1/kv/KEY returns it
 	// The key was not written after the index of a read, and this node remembers that. It may forget it when it restarts.
-	UnchangedSince codec.Index `json:"unchanged_since,omitempty"`
+	UnchangedSince codec.Index `json:"unchanged_since,omitempty" refuse:"zero"`
 }
 
 // Setting is a new value of a key.
@@ -45,7 +46,7 @@ func (c *Condition) check() error {
 		}
 	}
 	if fields != 1 {
-		return fail(CodeBadRequest, `send one of "exists":false, "value_base64":"YQ==", "etag":"…" and "unchanged_since":5`, "the condition on %q has %d fields besides its key", c.Key, fields)
+		return fail(CodeBadRequest, `send one of "exists":false, "value_base64":"YQ==", "etag":"…" and "unchanged_since":5`, "the condition on %.100q has %d fields besides its key", c.Key, fields)
 	}
 	return CheckKey(c.Key)
 }
@@ -99,7 +100,7 @@ func (t *Transaction) check() error {
 	}
 	for _, x := range t.Set {
 		if x.For < 0 {
-			return fail(CodeBadRequest, "", "%q cannot last for less than nothing", x.Key)
+			return fail(CodeBadRequest, "", "%.100q cannot last for less than nothing", x.Key)
 		}
 		if err := add(x.Key, x.Value); err != nil {
 			return err
@@ -139,7 +140,7 @@ func (s *Server) transaction(r *http.Request, body []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = s.once(r.Context(), id, request, func(tx *machine.Tx) ([]byte, error) {
+	_, err = s.once(r.Context(), id, sha256.Sum256(request), func(tx *machine.Tx) ([]byte, error) {
 		for i := range t.If {
 			if !t.If[i].holds(tx) {
 				return nil, t.If[i].failure()

@@ -59,9 +59,6 @@ func momentEvent(id, name string, index codec.Index) []byte {
 
 // watchTable sends the rows of a table or a range, and then their changes.
 func (s *Server) watchTable(w http.ResponseWriter, r *http.Request, _ []byte) error {
-	if err := parameters(r, "machine", "table", "of", "key", "from", "to", "after", "ticket"); err != nil {
-		return err
-	}
 	c, err := collectionOf(r)
 	if err != nil {
 		return err

@@ -176,6 +176,7 @@ func TestWatchersEndWithTheRows(t *testing.T) {
 				want := map[string]string{}
 				require.NoError(t, h.ViewLocal(t.Context(), func(v machine.View) error {
 					q := httptest.NewRequest(http.MethodGet, "/?"+query(i), http.NoBody)
+					require.NoError(t, q.ParseForm())
 					c, err := collectionOf(q)
 					require.NoError(t, err)
 					rows, _, err := c.read(v, tables.Page{Limit: 1 << 20, Bytes: 1 << 30})
