@@ -1,8 +1,10 @@
 package api
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"reflect"
 	"strings"
@@ -18,6 +20,9 @@ type Called struct {
 	Result json.RawMessage `json:"result"`
 	Index  codec.Index     `json:"index"` // the state has what the call wrote from this index on, or earlier
 }
+
+// maxCall limits the name and the argument of a call that is sent to the leader, in bytes.
+const maxCall = codec.MaxCommand - 2 // for the length of the name
 
 // call runs a procedure. The body is its argument. This node must run the procedure's machine, because only the program
 // knows the types.
@@ -40,19 +45,17 @@ func (s *Server) call(r *http.Request, body []byte) (any, error) {
 	if of == nil {
 		return nil, fail(CodeNoType, "ask a node whose program has it; its name is MACHINE.PROCEDURE", "this node's program has no procedure %.200q, so it does not know the types of argument and result", name)
 	}
-	if len(body) == 0 {
-		body = []byte("null")
-	}
-	argument, err := value.FormOf(of).CBOR(body)
-	decoded := reflect.New(of).Interface()
-	if err == nil {
-		err = value.Decode(argument, decoded)
-	}
-	if pair, ok := decoded.(*kv.Pair); ok && err == nil {
-		err = CheckKey(pair.Key)
-	}
+	memory := s.slots.decoded.lease(r)
+	defer memory.release()
+	argument, err := argumentOf(r.Context(), of, body, &memory)
 	if err != nil {
+		if errors.As(err, new(*Error)) || r.Context().Err() != nil {
+			return nil, err
+		}
 		return nil, fail(CodeBadRequest, "", "the body is no argument of %s: %v", name, err)
+	}
+	if id == "" && len(name)+len(argument) > maxCall {
+		return nil, fail(CodeTooLarge, "split it, or keep it elsewhere and its address here", "the argument has %d bytes in CBOR; about %d are allowed", len(argument), maxCall)
 	}
 	var result []byte
 	if id == "" {
@@ -67,4 +70,37 @@ func (s *Server) call(r *http.Request, body []byte) (any, error) {
 		return nil, err
 	}
 	return Called{value.FormOf(to).AppendJSON(nil, result), done.Index}, nil
+}
+
+// argumentOf returns the CBOR of an argument, which it has checked against its type. It waits until there is memory for the
+// Go value.
+func argumentOf(ctx context.Context, t reflect.Type, body []byte, memory *lease) ([]byte, error) {
+	if len(body) == 0 {
+		body = []byte("null")
+	}
+	form := value.FormOf(t)
+	argument, err := form.CBOR(body)
+	if err != nil {
+		return nil, err
+	}
+	size := form.Footprint(argument)
+	if size > memory.room.size {
+		return nil, fail(CodeTooLarge, "send fewer elements at once", "the argument would take %d MiB of memory, and this node has %d MiB for arguments", size>>20, memory.room.size>>20)
+	}
+	if err := memory.wait(ctx, size); err != nil {
+		return nil, err
+	}
+	decoded := reflect.New(t).Interface()
+	if err := value.Decode(argument, decoded); err != nil {
+		return nil, err
+	}
+	if pair, ok := decoded.(*kv.Pair); ok {
+		if err := CheckKey(pair.Key); err != nil {
+			return nil, err
+		}
+		if fields := (map[string]any{}); pair.Value == nil && value.Decode(argument, &fields) == nil && len(fields) == 1 {
+			return nil, errors.New("the field Value is missing")
+		}
+	}
+	return argument, nil
 }

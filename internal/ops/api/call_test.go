@@ -168,6 +168,7 @@ func TestSelections(t *testing.T) {
 	m := machine.New("m")
 	homes := collections.NewMap[string, place](m, "homes")
 	collections.NewIndex(homes, "place", func(_ string, p place) place { return p })
+	collections.NewIndex(homes, "wide", func(_ string, p place) [7]int { return [7]int{6: p.Floor} })
 	files := collections.NewQueue[[]byte](m, "files")
 	h := machinetest.New(m)
 	require.NoError(t, h.Update(t.Context(), func(tx *machine.Tx) error {
@@ -178,17 +179,18 @@ func TestSelections(t *testing.T) {
 	}))
 	s := api.NewServer(api.Node{Tables: &gatedHost{h, &gate{logmesh.ErrNoLeader}}}, "127.0.0.1:1")
 	for query, want := range map[string]string{
-		"homes&key=":                      `"key":"","value":{"Town":"Oslo","Floor":1}}],"more":false`,
-		`homes&index=place&by=["Oslo",1]`: `"key":"","value":{"Town":"Oslo","Floor":1}}],"more":false`,
-		`homes&index=place&by=["Oslo",3]`: `"rows":[]`,
-		"homes&of=[1,2]":                  "of has 2 keys",
-		"homes&by=x":                      "go together",
-		"homes&index=place&by=x&key=ada":  "in one way",
-		"homes&from=a&key=ada":            "in one way",
-		"homes&min_index=1":               `"key":"ada"`,
-		"homes&min_index=1000":            "no_leader", // the node lacks it, so it asks the leader
-		"homes&min_index=x":               "is no index",
-		"files":                           `Z","Tries":0,"Value":"AQ=="}`,
+		"homes&key=":                          `"key":"","value":{"Town":"Oslo","Floor":1}}],"more":false`,
+		`homes&index=place&by=["Oslo",1]`:     `"key":"","value":{"Town":"Oslo","Floor":1}}],"more":false`,
+		`homes&index=place&by=["Oslo",3]`:     `"rows":[]`,
+		`homes&index=wide&by=[0,0,0,0,0,0,2]`: `"key":"ada"`,
+		"homes&of=[1,2]":                      "of has 2 keys",
+		"homes&by=x":                          "go together",
+		"homes&index=place&by=x&key=ada":      "in one way",
+		"homes&from=a&key=ada":                "in one way",
+		"homes&min_index=1":                   `"key":"ada"`,
+		"homes&min_index=1000":                "no_leader", // the node lacks it, so it asks the leader
+		"homes&min_index=x":                   "is no index",
+		"files":                               `Z","Tries":0,"Value":"AQ=="}`,
 	} {
 		w := httptest.NewRecorder()
 		s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://127.0.0.1:1/v1/table?read=local&machine=m&table="+query, http.NoBody))

@@ -117,7 +117,7 @@ type place struct {
 	takes    bool          // it waits until the client takes a part of an answer
 	working  bool          // the node handles a request. It then waits only while it writes
 	writing  bool
-	large    bool // it sends a large body, for which the room is limited
+	large    bool // its request has a part of a room
 	requests int  // of HTTP/2 on this connection
 	ended    bool
 }
@@ -169,14 +169,14 @@ func (p *place) write(w io.Writer, data []byte) (n int, err error) {
 	}
 }
 
-// setLarge records whether the client sends a large body.
+// setLarge records whether the request has a part of a room.
 func (p *place) setLarge(large bool) {
 	p.of.mu.Lock()
 	defer p.of.mu.Unlock()
 	p.large = large
 }
 
-// closeSlow closes the connection with a large body whose client has delayed the node
+// closeSlow closes the connection with a part of a room whose client has delayed the node
 // for longest, if that is urgentTime or more.
 func (l *connections) closeSlow() {
 	l.mu.Lock()

@@ -93,7 +93,7 @@ func TestSlowClients(t *testing.T) {
 func TestSlowLargeBodies(t *testing.T) {
 	w := newWatched(t, func(s *Server) {
 		few(64, oneValue{})(s)
-		s.slots.large = make(chan struct{}, 4)
+		s.slots.large = roomOf(4 * bodyCopies * 1000000)
 	})
 	for range 8 {
 		conn, err := net.Dial("tcp", w.addr)
@@ -102,8 +102,16 @@ func TestSlowLargeBodies(t *testing.T) {
 		_, err = io.WriteString(conn, "PUT /v1/kv/k HTTP/1.1\r\nHost: "+w.addr+"\r\nContent-Length: 1000000\r\n\r\n"+strings.Repeat("x", 2*chunkBytes))
 		require.NoError(t, err)
 	}
-	require.Eventually(t, func() bool { return len(w.server.slots.large) == 4 }, longtest.Patience, time.Millisecond)
+	require.Eventually(t, func() bool { return isFull(w.server.slots.large) }, longtest.Patience, time.Millisecond)
 	require.NoError(t, w.put(t, MaxValue))
+}
+
+func isFull(m room) bool {
+	if !m.free.TryAcquire(1) {
+		return true
+	}
+	m.free.Release(1)
+	return false
 }
 
 // Busy requests keep their connections. Requests that need no work are still answered.

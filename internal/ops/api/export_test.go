@@ -16,3 +16,6 @@ func (c *Certificate) Get(log *slog.Logger) *tls.Certificate { return c.get(log)
 
 // LimitConnections lets the server have n connections. Only that limit refuses requests.
 func (s *Server) LimitConnections(n int) { s.most = n }
+
+// LimitRoom gives the server so many bytes for large bodies and answers, and as many for what it decodes.
+func (s *Server) LimitRoom(size int64) { s.slots.large, s.slots.decoded = roomOf(size), roomOf(size) }

@@ -55,7 +55,7 @@ func (s *Server) records(r *http.Request, _ []byte) (any, error) {
 	}
 	page := Records{Rows: []tables.Record{}}
 	var wrong error
-	err = groupStore{s.node.Tables}.view(r.Context(), read, func(v machine.View) {
+	err = s.viewPage(r.Context(), read, func(v machine.View) {
 		page.Index = v.Index()
 		rows, more, err := c.read(v, p)
 		page.Rows, page.More, wrong = append(page.Rows, rows...), more, err

@@ -147,16 +147,18 @@ var commonHeaders = http.Header{"Cache-Control": {"no-store"}, "X-Content-Type-O
 // ServeHTTP handles one request.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r = s.withoutPrefix(r)
-	held := &answerWriter{ResponseWriter: w, code: http.StatusOK}
+	held := &answerWriter{ResponseWriter: w, code: http.StatusOK, body: s.slots.large.lease(r), answer: s.slots.large.lease(r)}
 	if s.node.Observe != nil {
 		defer s.observe(held, r, time.Now()) // also if the handler aborts the connection with a panic
 	}
 	maps.Copy(w.Header(), commonHeaders)
 	s.guard.allowPage(w, r)
 	defer placeOf(r).waits(true) // until the client has read the rest of the answer
+	defer held.answer.release()
 	defer held.begin()
 	if err := s.serve(held, r); err != nil {
 		e := asError(err)
+		held.repeats = false
 		if r.URL.Path == "/" && strings.Contains(r.Header.Get("Accept"), "text/html") {
 			writeErrorPage(held, e)
 			return
@@ -280,6 +282,9 @@ func writeText(w http.ResponseWriter, status int, text string) error {
 func writeJSON(w http.ResponseWriter, status int, v any) error {
 	body, err := json.Marshal(v)
 	if err != nil {
+		return err
+	}
+	if err := reserve(w, len(body)); err != nil {
 		return err
 	}
 	w.Header().Set("Content-Type", "application/json")

@@ -58,6 +58,9 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request, key string) error {
 	if err != nil {
 		return err
 	}
+	if err := reserve(w, len(v.Data)); err != nil {
+		return err
+	}
 	w.Header().Set(transport.IndexHeader, strconv.FormatUint(uint64(v.Index), 10))
 	if !v.Found {
 		return fail(CodeNotFound, "", "no value under %q", key)
@@ -173,6 +176,11 @@ func (s *Server) putAll(r *http.Request, body []byte) (any, error) {
 	}
 	id, err := requestID(r)
 	if err != nil {
+		return nil, err
+	}
+	memory := s.slots.decoded.lease(r)
+	defer memory.release()
+	if err := memory.wait(r.Context(), int64(len(all.Items))*rowBytes); err != nil {
 		return nil, err
 	}
 	if id != "" {

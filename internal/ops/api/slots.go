@@ -6,22 +6,27 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"runtime"
 	"strings"
 	"time"
+
+	"github.com/logmesh/logmesh/machine"
 )
 
 // These limits apply to the bodies of requests.
 const (
 	chunkBytes = 64 << 10         // a body up to this size needs no room
-	chunkTime  = 10 * time.Second // limit for each further chunk,
-	urgentTime = time.Second      // and the limit while other large bodies wait for room
+	chunkTime  = 10 * time.Second // limit for each further chunk
+	bodyCopies = 4                // a body takes so many times its size on its way into the log
 )
 
 // slots limits the number of requests and the memory that they use.
 type slots struct {
 	requests chan struct{} // has a token for each request that is handled or waits for that
 	active   chan struct{} // has a token for each request that is handled, and may read values
-	large    chan struct{} // has a token for each body above chunkBytes
+	pages    chan struct{} // has a token for each page of a table that is being converted
+	large    room          // for bodies and answers above chunkBytes
+	decoded  room          // for what they become when they are decoded
 }
 
 // newSlots reserves an eighth of the connections for watchers, and another eighth for
@@ -30,7 +35,9 @@ func newSlots(connections int) slots {
 	return slots{
 		requests: make(chan struct{}, connections*3/4),
 		active:   make(chan struct{}, min(maxActive, connections/4)),
-		large:    make(chan struct{}, maxActive),
+		pages:    make(chan struct{}, runtime.GOMAXPROCS(0)),
+		large:    newRoom(),
+		decoded:  newRoom(),
 	}
 }
 
@@ -51,7 +58,6 @@ func (s *Server) readBody(w *answerWriter, r *http.Request) ([]byte, error) {
 	from := http.MaxBytesReader(w.ResponseWriter, r.Body, most)
 	body := bytes.NewBuffer(make([]byte, 0, 2*bytes.MinRead))
 	defer client.busy()
-	defer client.setLarge(false)
 	for {
 		client.waits(false)
 		_ = control.SetReadDeadline(time.Now().Add(chunkTime)) // a test's connection may have none
@@ -66,31 +72,19 @@ func (s *Server) readBody(w *answerWriter, r *http.Request) ([]byte, error) {
 			return nil, fail(CodeBadRequest, "", "the %s did not arrive whole: %v", what, err)
 		}
 		if body.Len() == chunkBytes {
-			client.busy() // the client now waits for the node
-			if err := s.takeLarge(r.Context(), w, client); err != nil {
+			client.busy()                            // the client now waits for the node
+			_ = control.SetReadDeadline(time.Time{}) // with HTTP/2 it would end the body meanwhile
+			size := most
+			if r.ContentLength >= chunkBytes {
+				size = min(r.ContentLength, most)
+			}
+			ctx, cancel := context.WithTimeout(r.Context(), bodyTimeout)
+			err := w.body.wait(ctx, bodyCopies*size)
+			if cancel(); err != nil {
 				return nil, err
 			}
+			body.Grow(int(size) - chunkBytes + bytes.MinRead)
 		}
-	}
-}
-
-// takeLarge waits for room for a large body. It disconnects clients that have room and
-// send slowly, so that a few of them cannot keep out all others.
-func (s *Server) takeLarge(ctx context.Context, w *answerWriter, client *place) error {
-	ctx, cancel := context.WithTimeout(ctx, bodyTimeout)
-	defer cancel()
-	for {
-		soon, cancel := context.WithTimeout(ctx, urgentTime)
-		err := w.take(soon, s.slots.large)
-		cancel()
-		if err == nil {
-			client.setLarge(true)
-			return nil
-		}
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		client.of.closeSlow()
 	}
 }
 
@@ -117,16 +111,37 @@ func (s *Server) limited(w *answerWriter, r *http.Request, do func(*http.Request
 	if err != nil {
 		return err
 	}
-	return do(r.WithContext(ctx))
+	r, w.repeats = r.WithContext(ctx), r.Method == http.MethodGet || r.Method == http.MethodHead
+	err = do(r)
+	if size, ok := errors.AsType[noRoomError](err); ok {
+		<-s.slots.active // small requests do not wait for this one
+		w.tokens = w.tokens[:1]
+		if err = w.answer.wait(ctx, int64(size)); err == nil {
+			err = do(r)
+		}
+	}
+	return err
+}
+
+// viewPage runs f on the state that a read asks for. f converts rows, which takes several times their size. So no more of
+// them run at once than there are processors.
+func (s *Server) viewPage(ctx context.Context, read Read, f func(machine.View)) error {
+	return groupStore{s.node.Tables}.view(ctx, read, func(v machine.View) {
+		s.slots.pages <- struct{}{}
+		defer func() { <-s.slots.pages }()
+		f(v)
+	})
 }
 
 // answerWriter returns the tokens of a request when its answer begins, so that a slow
 // reader delays no other client. It records the status of the answer.
 type answerWriter struct {
 	http.ResponseWriter
-	tokens  []chan struct{}
-	code    int
-	written bool
+	tokens       []chan struct{}
+	body, answer lease // body ends with the tokens, answer with the request
+	repeats      bool  // the handler may run again: see reserve
+	code         int
+	written      bool
 }
 
 // take waits for a token.
@@ -149,6 +164,7 @@ func (w *answerWriter) begin() {
 		<-from
 	}
 	w.tokens = nil
+	w.body.release()
 }
 
 // WriteHeader implements http.ResponseWriter.

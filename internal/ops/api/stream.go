@@ -30,6 +30,7 @@ type stream struct {
 	rc      *http.ResponseController
 	ctx     context.Context // ends with the request, or the server
 	revoked func() bool     // the client's token has ended
+	rows    lease           // for the rows that a watcher reads from the state
 
 	mu       sync.Mutex // held during a write
 	buf      bytes.Buffer
@@ -48,7 +49,7 @@ func (s *Server) serveStream(w http.ResponseWriter, r *http.Request, tokens chan
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	stop := context.AfterFunc(s.ending, cancel)
-	st := &stream{w: w, rc: http.NewResponseController(w), ctx: ctx, takeTime: s.takeTime, revoked: func() bool { return s.revoked(r) }}
+	st := &stream{w: w, rc: http.NewResponseController(w), ctx: ctx, takeTime: s.takeTime, rows: s.slots.large.lease(r), revoked: func() bool { return s.revoked(r) }}
 	st.silence = time.AfterFunc(transport.AliveEvery, func() {
 		if st.comment() != nil {
 			cancel()

@@ -65,7 +65,7 @@ func (s *Server) rows(r *http.Request, _ []byte) (any, error) {
 		return nil, fail(CodeBadRequest, "", "select rows in one way: by key, or by after")
 	}
 	page := Rows{Rows: []tables.Row{}}
-	err = groupStore{s.node.Tables}.view(r.Context(), read, func(v machine.View) {
+	err = s.viewPage(r.Context(), read, func(v machine.View) {
 		page.Index = v.Index()
 		if !values.Has("key") {
 			rows, more := tables.Rows(v, q)

@@ -130,6 +130,11 @@ func (s *Server) transaction(r *http.Request, body []byte) (any, error) {
 	if err := t.check(); err != nil {
 		return nil, err
 	}
+	memory := s.slots.decoded.lease(r)
+	defer memory.release()
+	if err := memory.wait(r.Context(), int64(len(t.Set)+len(t.Delete))*rowBytes); err != nil {
+		return nil, err
+	}
 	if slices.ContainsFunc(t.If, func(c Condition) bool { return !s.hasApplied(r.Context(), c.UnchangedSince) }) {
 		// The client has read from a node that is ahead of this one.
 		if err := s.node.Tables.View(r.Context(), func(machine.View) error { return nil }); err != nil {

@@ -164,6 +164,10 @@ type pass struct {
 
 // send sends the rows that read returns. It does not call read if the table has no rows yet.
 func (p *pass) send(read func(machine.View, *tables.Collection) ([]tables.Record, error)) error {
+	if err := p.st.rows.wait(p.st.ctx, bodyCopies*MaxValue); err != nil { // one row may be that large
+		return err
+	}
+	defer p.st.rows.release()
 	var rows []tables.Record
 	err := p.host.ViewLocal(p.st.ctx, func(v machine.View) error {
 		p.first, p.last = cmp.Or(p.first, v.Index()), v.Index()
@@ -176,7 +180,9 @@ func (p *pass) send(read func(machine.View, *tables.Collection) ([]tables.Record
 	if err != nil || len(rows) == 0 {
 		return err
 	}
-	return p.st.send(rowEvents(rows, ""))
+	events := rowEvents(rows, "")
+	p.st.rows.shrink(int64(max(len(events)-2*chunkBytes, 0))) // a usual page needs no room
+	return p.st.send(events)
 }
 
 // sendChanged sends the rows that have changed since an index. It returns false if this node does not remember them all.
