@@ -142,7 +142,7 @@ func (a *app) tokenCommand() *cobra.Command {
 		Short: "Print a new token",
 		Long: `Print a new token, with which HTTP clients use the API of each node. The group does not store it. ` + "`logmesh access revoke NAME`" + `
 ends it.`,
-		Example: "  logmesh token new shop --right write >shop.token\n  curl -H \"Authorization: Bearer $(cat shop.token)\" http://127.0.0.1:6171/v1/kv",
+		Example: "  (umask 077; logmesh token new shop --right write >shop.token)\n  sed 's/^/Authorization: Bearer /' shop.token | curl -H @- http://127.0.0.1:6171/v1/kv",
 		Args:    exactArgs("NAME"),
 	}, func(ctx context.Context, c *api.Client, args []string) error {
 		q.Name = args[0]

@@ -26,6 +26,7 @@ import (
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/cli/show"
 	"github.com/logmesh/logmesh/internal/ops/config"
+	"github.com/logmesh/logmesh/internal/ops/secret"
 	"github.com/logmesh/logmesh/internal/ops/shell"
 )
 
@@ -62,10 +63,11 @@ type app struct {
 	data      string                    // data directory, of the node to ask or to run
 	config    string                    // value of --config
 	flags     runFlags
-	json      bool         // --json, of the command that runs
-	local     bool         // --local
-	rows      config.Table // see table
-	last      lastStart    // of the node to run
+	json      bool            // --json, of the command that runs
+	local     bool            // --local
+	rows      config.Table    // see table
+	secrets   secret.Redactor // see suspects.go
+	last      lastStart       // of the node to run
 }
 
 // start runs the command line args and returns the exit status.
@@ -78,7 +80,9 @@ func start(args []string, in io.Reader, out, err io.Writer) int {
 	ctx, stop := interruptible()
 	defer stop()
 	root := a.root()
-	root.SetArgs(escapeText(root, args))
+	args = escapeText(root, args)
+	a.suspectArgs(root, args)
+	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetErr(err)
 	status := a.report(printed.check(root.ExecuteContext(ctx)))
@@ -271,9 +275,12 @@ func withTimeout(ctx context.Context, d time.Duration) (context.Context, context
 	return context.WithTimeout(ctx, d)
 }
 
-// say writes a line to standard error. It escapes text from other nodes.
-func (a *app) say(format string, args ...any) {
-	_, _ = fmt.Fprintln(a.err, show.Escape(fmt.Sprintf(format, args...))) // there is no place to report this error
+// say writes a line to standard error, without secrets.
+func (a *app) say(format string, args ...any) { a.tell(secret.Redact(fmt.Sprintf(format, args...))) }
+
+// tell writes a line to standard error. It escapes text from other nodes.
+func (a *app) tell(line string) {
+	_, _ = fmt.Fprintln(a.err, show.Escape(line)) // there is no place to report this error
 }
 
 // oneRequest is the time in which several signals count as one request to stop.

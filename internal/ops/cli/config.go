@@ -77,6 +77,11 @@ func (a *app) showSettings(file string) error {
 	w := tabwriter.NewWriter(a.out, 0, 0, 2, ' ', 0)
 	for _, s := range a.table().Settings {
 		shown := s.Shown()
+		if _, parsed := s.Value.(pflag.Value); !parsed && s.Redact == nil {
+			for i := range shown {
+				shown[i] = a.secrets.Text(shown[i])
+			}
+		}
 		row := shownSetting{s.Name, strings.Join(shown, ", "), s.Origin.Source, s.Origin.Where()}
 		if !a.json {
 			_, _ = fmt.Fprintf(w, "%s\t%s\t%s\n", s.Name, cmp.Or(row.Value.(string), "-"), row.From) // Flush has the error
@@ -137,6 +142,9 @@ The exit status is 0 without errors, 2 if a setting is wrong, and 1 if only the 
 // checkSettings returns the errors in combinations of settings and in the files that
 // they name. It uses the default of a setting with an invalid value.
 func (a *app) checkSettings() error {
+	if err := a.completeJoin(); err != nil {
+		return err // the rest depends on the tickets
+	}
 	p, err := a.plan(a.flags)
 	if p.node.Data == "" {
 		return err
@@ -205,6 +213,7 @@ func (a *app) configure(fl *pflag.FlagSet, scope config.Scope) (*config.TOML, er
 	}
 	var wrong []error
 	err = a.table().Load(config.Input{Scope: scope, Flags: fl, Environ: os.Environ(), File: file})
+	a.suspectSettings(file)
 	if scope&forRun != 0 {
 		err = errors.Join(err, a.recall(file.Path))
 	}
@@ -280,36 +289,6 @@ func checkTag(tag string) error {
 		return fmt.Errorf("a tag has 1 to %d bytes of printable text", codec.MaxTagBytes)
 	}
 	return nil
-}
-
-// checkJoin checks a value of --join: a ticket or a member's address.
-func checkJoin(s string) error {
-	if !logmesh.IsTicket(s) {
-		if err := p2p.CheckPeer(s); err != nil {
-			return hinted(err, "give a multiaddr, as in /dns4/node1.example.org/tcp/4001, or what `logmesh ticket` prints on a member")
-		}
-		return nil
-	}
-	t, err := logmesh.ParseTicket(s)
-	if err != nil {
-		return hinted(err, "copy the whole line that `logmesh ticket` prints")
-	}
-	for _, peer := range t.Peers {
-		if _, err := p2p.ParsePeer(peer); err != nil {
-			return fmt.Errorf("in the ticket: %w", err)
-		}
-	}
-	return nil
-}
-
-// redactTicket takes the group key out of a ticket.
-func redactTicket(s string) string {
-	t, err := logmesh.ParseTicket(s)
-	if err != nil || len(t.Key) == 0 {
-		return s
-	}
-	t.Key = nil
-	return t.String() + " (without its key)"
 }
 
 // checkAPI checks an address at which the API may listen.

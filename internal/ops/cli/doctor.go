@@ -58,6 +58,9 @@ func (a *app) doctor(ctx context.Context) error {
 	}
 	defer closeNode()
 	found := doctor.Examine(ctx, subject)
+	for i := range found {
+		found[i].Text, found[i].Mend = a.secrets.Text(found[i].Text), a.secrets.Text(found[i].Mend)
+	}
 	if a.json {
 		err = a.printJSON(found)
 	} else {
@@ -190,7 +193,8 @@ func (a *app) supportTo(ctx context.Context, w io.Writer) error {
 		return err
 	}
 	defer closeNode()
-	archive := support.New(w, "logmesh-support", time.Now(), a.redactor(subject))
+	a.learnSecrets(subject)
+	archive := support.New(w, "logmesh-support", time.Now(), a.secrets.Text)
 	node, _ := subject.Node.(*api.Client)
 	list, listErr := listing(subject.Data)
 	settings, settingsErr := settingsOf(ctx, subject.Data)
@@ -235,17 +239,15 @@ func askAll(ctx context.Context, to *support.Archive, node *api.Client, silent e
 	return errors.Join(wrote...)
 }
 
-// redactor knows the secrets that this machine has of the node.
-func (a *app) redactor(s doctor.Subject) *support.Redactor {
-	r := &support.Redactor{}
+// learnSecrets adds the secrets that this machine has of the node to a.secrets.
+func (a *app) learnSecrets(s doctor.Subject) {
 	keys, _ := readKeyFile(s.KeyFile) // it may not be there
 	for _, key := range keys {
-		r.Secret(key)
+		a.secrets.Add(key)
 	}
 	if token, err := api.ReadToken(a.tokenOf(s.API)); err == nil {
-		r.Secret([]byte(token))
+		a.secrets.Add([]byte(token))
 	}
-	return r
 }
 
 // settingsOf returns the output of `config show` for a node in dir.

@@ -56,7 +56,7 @@ func (a *app) plan(f runFlags) (p plan, err error) {
 	}
 	for _, tag := range f.node.Tags {
 		if slip := text.Slip(tag); slip != nil {
-			a.say("warning: the tag %q is taken as it is: %v", tag, slip)
+			a.say("warning: the tag %q is taken as it is: %v", a.secrets.Text(tag), slip)
 		}
 	}
 	t := a.table()

@@ -26,6 +26,7 @@ import (
 	"github.com/logmesh/logmesh/internal/ops/kv"
 	"github.com/logmesh/logmesh/internal/ops/logging"
 	"github.com/logmesh/logmesh/internal/ops/metrics"
+	"github.com/logmesh/logmesh/internal/ops/secret"
 	"github.com/logmesh/logmesh/internal/ops/shell"
 	"github.com/logmesh/logmesh/internal/ops/web"
 	"github.com/logmesh/logmesh/p2p"
@@ -47,6 +48,7 @@ type runFlags struct {
 	logFormat                            string
 	logLevels                            logging.Levels
 	join                                 []string
+	joinFile                             string
 	pprof                                bool
 	httpToken                            string // file
 	httpPrefix                           string
@@ -69,10 +71,15 @@ cleanly within 5 seconds, a second Ctrl-C at once. It also ends when the node le
 status 0) or is removed from it (exit status 3).`,
 		Example: `  logmesh run --found
   logmesh run --data node2 --group-key group.key --join logmesh1:…
+  logmesh run --data node2 --join-file secret.ticket
   logmesh run --data node3 --group-key group.key --join /ip4/192.0.2.7/tcp/4001/p2p/12D3KooW…
   logmesh run --network prod --listen /ip4/0.0.0.0/tcp/4001 --group-key group.key --found --voters 5`,
 		Args: exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := a.completeJoin(); err != nil {
+				return err
+			}
+			a.hideArgs()
 			return a.run(cmd.Context(), a.flags)
 		},
 	}
@@ -313,7 +320,7 @@ func (a *app) announce(p plan, node *logmesh.Node, group *logmesh.Group, apiAddr
 	}
 	key := cmp.Or(p.keys.file, filepath.Join(p.node.Data, keyFileName))
 	var lines []string
-	line := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	line := func(format string, args ...any) { lines = append(lines, secret.Redact(fmt.Sprintf(format, args...))) }
 	line("logmesh %s", readBuildInfo().Version)
 	line("  node       %s", node.ID())
 	line("  group      %s in network %s", t.Group, t.Network)
@@ -328,9 +335,10 @@ func (a *app) announce(p plan, node *logmesh.Node, group *logmesh.Group, apiAddr
 	if group.Status().Restricted || p.invited {
 		line("  the group is restricted: `logmesh ticket --right read` invites nodes")
 	} else {
-		line("  join with  %s", shell.Line(programName(), "run", "--data", nextDirName(p.node.Data), "--group-key", key, "--join", t.String()))
+		line("  join with  %s", shell.Line(programName(), "run", "--data", nextDirName(p.node.Data), "--group-key", key, "--join"))
+		lines[len(lines)-1] += " " + t.String() // it has no secret
 	}
-	a.say("%s", strings.Join(lines, "\n")) // in one write, so that no log record comes between them
+	a.tell(strings.Join(lines, "\n")) // in one write, so that no log record comes between them
 	return nil
 }
 
@@ -385,7 +393,7 @@ func (a *app) startLog(f runFlags) (log *slog.Logger, recent *logging.Recent, fl
 	signal.Ignore(syscall.SIGPIPE)
 	recent = logging.NewRecent(recentLog)
 	log, flush = logging.New(out, logging.Options{
-		JSON: f.logFormat == "json", Levels: f.logLevels, Terminal: onTerminal, Recent: recent,
+		JSON: f.logFormat == "json", Levels: f.logLevels, Terminal: onTerminal, Recent: recent, Redact: secret.Redact,
 	})
 	slog.SetDefault(log.With("subsystem", "libp2p")) // its QUIC library writes to package log
 	return log, recent, flush

@@ -60,7 +60,7 @@ func TestMain(m *testing.M) {
 //	says FILE REGEXP            waits until a file has a line that matches
 //	newfile FILE SIZE           makes a file of SIZE bytes
 //	provokes ID STATUS CMD…     runs a command that fails with that error of docs/errors.md; @FILE is a file's content
-//	scrape DIR                  prints the metrics of the node in DIR
+//	scrape DIR [PATH]           prints the metrics of the node in DIR, or another answer
 //	manager FILE                is a service manager: sets $NOTIFY_SOCKET, and writes what it is told into a file
 //	deployed SCRAPE             checks that a scrape has what the rules and the dashboard of deploy/ read
 //	webserver                   starts a server that is no node, and sets $WEB
@@ -233,12 +233,13 @@ func fakePort(ts *testscript.TestScript, _ bool, _ []string) {
 }
 
 func scrape(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) != 1 {
-		ts.Fatalf("usage: scrape DIR")
+	if neg || len(args) < 1 || len(args) > 2 {
+		ts.Fatalf("usage: scrape DIR [PATH]")
 	}
+	args = append(args, "/metrics")
 	file, err := api.ReadNodeFile(ts.MkAbs(args[0]))
 	ts.Check(err)
-	r, err := http.Get("http://" + file.API + "/metrics")
+	r, err := http.Get("http://" + file.API + args[1])
 	ts.Check(err)
 	defer r.Body.Close()
 	_, err = io.Copy(ts.Stdout(), r.Body)

@@ -9,6 +9,7 @@ import (
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/ops/api"
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
 	"github.com/logmesh/logmesh/internal/ops/config"
 )
 
@@ -48,7 +49,7 @@ func (a *app) settings() config.Table {
 			Help: "`name` of the group (default: that of the ticket, or else of the last start, or else " + logmesh.DefaultGroup + ")",
 		},
 		{
-			Name: "group-key", Scope: forRun, Value: &f.groupKey, Path: config.File,
+			Name: "group-key", Scope: forRun, Value: &f.groupKey, Path: config.SecretFile,
 			Help: "`file` with the group key (default: group.key in the data directory, where the first start stores it)",
 		},
 		{
@@ -62,9 +63,13 @@ func (a *app) settings() config.Table {
 			Remember: &config.Memory{Loss: "others do not learn that address"},
 		},
 		{
-			Name: "join", Scope: forRun, Value: &f.join, Check: checkJoin, Redact: redactTicket,
+			Name: "join", Scope: forRun, Value: &f.join, Check: checkJoin, Redact: redactJoin,
 			Help:     "`multiaddr or ticket` of a member; can be repeated. Without /p2p/ID, it is the node that answers there",
 			Remember: &config.Memory{Loss: "the node dials only the members that it knows", Except: logmesh.IsTicket},
+		},
+		{
+			Name: "join-file", Scope: forRun, Value: &f.joinFile, Path: config.SecretFile,
+			Help: "`file` with further values of --join, one a line. It keeps a secret ticket off the command line, and then needs mode 0600",
 		},
 		{
 			Name: "mdns", Scope: forRun, Value: &f.node.MDNS,
@@ -113,7 +118,7 @@ func (a *app) settings() config.Table {
 			Remember: &config.Memory{Loss: "clients do not reach the API there"},
 		},
 		{
-			Name: "http-token-file", Scope: forRun, Value: &f.httpToken, Path: config.File,
+			Name: "http-token-file", Scope: forRun, Value: &f.httpToken, Path: config.SecretFile,
 			Help:     "`file` with the token for requests to the API: mode 0600, at least 16 characters",
 			Remember: &config.Memory{Loss: "that token ends, and an API on loopback or a socket takes requests without any token"},
 		},
@@ -146,10 +151,11 @@ func (a *app) settings() config.Table {
 		},
 		{
 			Name: "node", Scope: forClient, Value: &a.node, Path: config.Socket, Check: checkNode,
-			Help: "API `address` of the node, host:port, unix:PATH or the URL of a proxy (default: that of --data, or else " + defaultAPI + ")",
+			Redact: func(addr string) string { return a.secrets.Text(transport.Redact(addr)) },
+			Help:   "API `address` of the node, host:port, unix:PATH or the URL of a proxy (default: that of --data, or else " + defaultAPI + ")",
 		},
 		{
-			Name: "token-file", Scope: forClient, Value: &a.tokenFile, Path: config.File,
+			Name: "token-file", Scope: forClient, Value: &a.tokenFile, Path: config.SecretFile,
 			Help: "`file` with the token for the node's API (default: the file named in its node.json)",
 		},
 		{

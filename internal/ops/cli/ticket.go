@@ -23,13 +23,15 @@ func (a *app) ticketCommand() *cobra.Command {
 		Short: "Print a ticket, with which other nodes can join",
 		Long: `Print a ticket: the names of the network and the group, and the addresses of members, as one text for
 ` + "`logmesh run --join`" + `. A ticket does not contain the group key, which you must copy
-separately. With --with-key it does, and the ticket is then a secret.
+separately. With --with-key it does, and the ticket is then a secret: give it to a node
+in a file, with --join-file.
 
 In a restricted group, --right makes the ticket an invitation. It has the key, and admits one node for 24 hours, unless
 --nodes and --expires say otherwise. ` + "`logmesh access revoke NAME`" + ` ends it.`,
 		Example: `  logmesh ticket --data node1
   logmesh run --data node2 --group-key group.key --join $(logmesh ticket)
-  logmesh ticket --right read --name web --nodes any --expires never --ephemeral`,
+  (umask 077; logmesh ticket --right read --name web --nodes any --expires never --ephemeral >web.ticket)
+  logmesh run --data web --join-file web.ticket`,
 		Args: exactArgs(),
 	}, func(ctx context.Context, c *api.Client, _ []string) error {
 		if q.Right != 0 {

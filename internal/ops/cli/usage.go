@@ -85,12 +85,13 @@ func (a *app) explainOne(err error) {
 	if errors.As(err, new(silentError)) {
 		return
 	}
-	a.say("logmesh: %v", err)
+	message := "logmesh: " + err.Error()
 	if hint, ok := errors.AsType[hintedError](err); ok {
-		a.say("  %s", hint.hint)
+		message += "\n  " + hint.hint
 	} else if failed, ok := errors.AsType[*api.Error](err); ok && failed.Hint != "" {
-		a.say("  %s", failed.Hint)
+		message += "\n  " + failed.Hint
 	}
+	a.tell(a.secrets.Text(message))
 }
 
 // flagError explains the values of a flag, or suggests the nearest flag for an
@@ -175,6 +176,9 @@ func exactArgs(names ...string) cobra.PositionalArgs {
 			return hinted(usagef("%s is missing", names[len(args)]), "%s", hint)
 		}
 		if len(args) > len(names) {
+			if cmd.Flags().Lookup("join") != nil && logmesh.IsTicket(args[len(names)]) {
+				hint = "a ticket belongs behind --join, or into the file of --join-file"
+			}
 			return hinted(usagef("unexpected argument %q", args[len(names)]), "%s", hint)
 		}
 		return nil

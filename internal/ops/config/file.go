@@ -24,6 +24,14 @@ type TOML struct {
 	lines  map[string]int // of each key, from 1
 }
 
+// Texts returns all keys and values of the file, right or wrong.
+func (f *TOML) Texts() (texts []string) {
+	for key, value := range f.values {
+		texts = append(texts, key, fmt.Sprint(value))
+	}
+	return texts
+}
+
 // ReadFile reads the file at path. An error says which line is wrong.
 func ReadFile(path string) (*TOML, error) {
 	abs, err := filepath.Abs(path)

@@ -74,7 +74,7 @@ func (v Values) of(s *Setting, dir string) (texts []string) {
 func (p Path) change(value string, f func(string) string) string {
 	path, socket := strings.CutPrefix(value, unixPrefix)
 	switch {
-	case p == File, p == Directory:
+	case p == File, p == SecretFile, p == Directory:
 		return f(value)
 	case p == Socket && socket:
 		return unixPrefix + f(path)

@@ -70,6 +70,7 @@ type Path int
 const (
 	NoPath Path = iota
 	File
+	SecretFile // a file with a secret, which users may give in its place
 	Directory
 	Socket // the value is an address. Behind unix: it has a path, otherwise none
 )

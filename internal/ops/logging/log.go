@@ -23,14 +23,16 @@ import (
 type Options struct {
 	JSON     bool // one object a line, instead of text
 	Levels   Levels
-	Terminal bool    // the destination is a terminal
-	Recent   *Recent // gets all records too; may be nil
+	Terminal bool                // the destination is a terminal
+	Recent   *Recent             // gets all records too; may be nil
+	Redact   func(string) string // removes secrets from a record; may be nil
 }
 
 // New returns a logger that writes to w. flush writes the summaries of repeated records
 // that are still pending. Call it last.
 func New(w io.Writer, o Options) (log *slog.Logger, flush func()) {
 	lowest := &slog.HandlerOptions{Level: o.Levels.lowest()}
+	w = redacting{w, o.Redact}
 	var to slog.Handler
 	switch {
 	case o.JSON:
@@ -42,10 +44,24 @@ func New(w io.Writer, o Options) (log *slog.Logger, flush func()) {
 		to = slog.NewTextHandler(w, lowest)
 	}
 	if o.Recent != nil {
-		to = slog.NewMultiHandler(to, slog.NewJSONHandler(o.Recent, lowest))
+		to = slog.NewMultiHandler(to, slog.NewJSONHandler(redacting{o.Recent, o.Redact}, lowest))
 	}
 	h := repeats{Handler: to, state: &repeatState{of: map[repeatKey]*repeated{}}}
 	return slog.New(leveled{Handler: h, levels: o.Levels, from: o.Levels.rest}), h.state.flush
+}
+
+// redacting removes secrets. Handlers write each record at once.
+type redacting struct {
+	to     io.Writer
+	redact func(string) string
+}
+
+func (w redacting) Write(record []byte) (int, error) {
+	if w.redact == nil {
+		return w.to.Write(record)
+	}
+	_, err := io.WriteString(w.to, w.redact(string(record)))
+	return len(record), err
 }
 
 // leveled drops records below the level of their subsystem.

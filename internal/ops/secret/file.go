@@ -1,5 +1,5 @@
 // Package secret reads and writes files that only the user of this process should be able to read:
-// keys and tokens.
+// keys and tokens. It also takes secrets out of messages.
 package secret
 
 import (
@@ -40,26 +40,36 @@ func (e *ExposedError) Mend() string {
 // A group may read a file that belongs to root. This is how Kubernetes gives a secret to a
 // pod with an fsGroup, and systemd a credential to a service. Links are followed.
 func ReadFile(path string, limit int64) (string, error) {
+	content, exposed, err := ReadMaybeSecret(path, limit)
+	if exposed != nil {
+		return "", exposed
+	}
+	return content, err
+}
+
+// ReadMaybeSecret is ReadFile for a file whose content decides whether it is a secret. If others can read the file,
+// it returns the text, and the error to report for a secret.
+func ReadMaybeSecret(path string, limit int64) (content string, ifSecret *ExposedError, err error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return "", err
+		return "", nil, err
 	}
 	defer f.Close() //nolint:errcheck // the file is only read
 	info, err := f.Stat()
 	if err != nil {
-		return "", err
+		return "", nil, err
 	}
 	if info.IsDir() {
-		return "", fmt.Errorf("%s is a directory, not a file with a secret", path)
+		return "", nil, fmt.Errorf("%s is a directory, not a file with a secret", path)
 	}
 	if exposed(info) {
-		return "", &ExposedError{path, info.Mode()}
+		ifSecret = &ExposedError{path, info.Mode()}
 	}
 	data, err := io.ReadAll(io.LimitReader(text.NewReader(f), limit))
 	if err != nil {
-		return "", fmt.Errorf("%s, %w", path, err)
+		return "", ifSecret, fmt.Errorf("%s, %w", path, err)
 	}
-	return strings.TrimSpace(string(data)), nil
+	return strings.TrimSpace(string(data)), ifSecret, nil
 }
 
 // WriteNewFile writes a secret to a new file and syncs the file and its directory. The

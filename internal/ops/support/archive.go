@@ -13,20 +13,20 @@ import (
 	"time"
 )
 
-// Archive is a gzipped tar of files in one directory. The redactor removes secrets from
+// Archive is a gzipped tar of files in one directory. A function removes secrets from
 // all files. A file that cannot be read is listed with the reason and is no failure,
 // because the node may have any kind of fault.
 type Archive struct {
 	dir     string
 	now     time.Time
-	redact  *Redactor
+	redact  func(string) string
 	zip     *gzip.Writer
 	tar     *tar.Writer
 	listing strings.Builder
 }
 
 // New starts an archive on w with files in the directory dir.
-func New(w io.Writer, dir string, now time.Time, redact *Redactor) *Archive {
+func New(w io.Writer, dir string, now time.Time, redact func(string) string) *Archive {
 	zip := gzip.NewWriter(w)
 	return &Archive{dir: dir, now: now, redact: redact, zip: zip, tar: tar.NewWriter(zip)}
 }
@@ -40,10 +40,10 @@ func (a *Archive) Add(name string, content any, err error) error {
 		text = append(text, '\n')
 	}
 	if err != nil {
-		fmt.Fprintf(&a.listing, "%-16s  missing: %s\n", name, a.redact.Text(err.Error()))
+		fmt.Fprintf(&a.listing, "%-16s  missing: %s\n", name, a.redact(err.Error()))
 		return nil
 	}
-	clean := a.redact.Text(string(text))
+	clean := a.redact(string(text))
 	fmt.Fprintf(&a.listing, "%-16s  %d bytes\n", name, len(clean))
 	return a.write(name, clean)
 }

@@ -4,10 +4,9 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
-	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,30 +30,17 @@ func unpack(t *testing.T, data []byte) map[string]string {
 	}
 }
 
+// Files, values and the reasons for missing files all pass the function that removes secrets.
 func TestArchiveHasNoSecrets(t *testing.T) {
-	key := []byte("a group key of 32 bytes: \xff\xfe\xfd\xfb?>~")
-	token := "s3cret-<token>-of-the-\"api\""
-	r := &Redactor{}
-	r.Secret(key)
-	r.Secret([]byte(token))
 	var file bytes.Buffer
-	a := New(&file, "support", time.Unix(1e9, 0), r)
-	require.NoError(t, a.Add("log.txt", []byte("key "+base64.StdEncoding.EncodeToString(key)+", "+base64.RawURLEncoding.EncodeToString(key)+
-		", "+hex.EncodeToString(key)+"\njoin logmesh1:owFlbG9_-jYWw done\nAuthorization: Bearer abcdef\n"+token), nil))
-	require.NoError(t, a.Add("status.json", map[string]string{"token": token, "phase": "online"}, nil))
-	require.NoError(t, a.Add("peers.json", nil, errors.New("no node answers with "+token)))
+	a := New(&file, "support", time.Unix(1e9, 0), strings.NewReplacer("s3cret", "(removed)").Replace)
+	require.NoError(t, a.Add("log.txt", []byte("token s3cret"), nil))
+	require.NoError(t, a.Add("status.json", map[string]string{"token": "s3cret", "phase": "online"}, nil))
+	require.NoError(t, a.Add("peers.json", nil, errors.New("no node answers with s3cret")))
 	require.NoError(t, a.Close())
 	got := unpack(t, file.Bytes())
-	require.Equal(t, "key (removed), (removed), (removed)\njoin logmesh1:(removed) done\nAuthorization: Bearer (removed)\n(removed)", got["support/log.txt"])
+	require.Equal(t, "token (removed)", got["support/log.txt"])
 	require.Equal(t, "{\n  \"phase\": \"online\",\n  \"token\": \"(removed)\"\n}\n", got["support/status.json"])
 	require.Contains(t, got["support/README.txt"], "peers.json        missing: no node answers with (removed)\n")
 	require.Len(t, got, 3)
-}
-
-// Texts that are too short to be secrets are not removed.
-func TestShortSecretTakesNothingOut(t *testing.T) {
-	r := &Redactor{}
-	r.Secret([]byte("a"))
-	r.Secret(nil)
-	require.Equal(t, "a banana", r.Text("a banana"))
 }

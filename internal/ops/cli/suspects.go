@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/logmesh/logmesh/internal/ops/config"
+)
+
+// Users put secrets in the wrong place, and errors repeat their input. So app.secrets learns all input that
+// may be a secret, and errors, findings and settings are printed through it.
+
+// suspectArgs learns the command line, after escapeText, and the program's variables. Keys and values are data.
+func (a *app) suspectArgs(root *cobra.Command, args []string) {
+	if cmd, _, err := root.Find(args); err == nil && cmd.Annotations["text"] != "" {
+		args = args[:slices.Index(args, "--")]
+	}
+	for _, arg := range args {
+		if flag, value, ok := strings.Cut(arg, "="); ok && strings.HasPrefix(flag, "--") {
+			a.secrets.Suspect(flag)
+			arg = value
+		}
+		a.secrets.Suspect(arg)
+	}
+	for _, variable := range os.Environ() {
+		if name, value, _ := strings.Cut(variable, "="); strings.HasPrefix(name, a.table().Prefix+"_") {
+			a.secrets.Suspect(value)
+		}
+	}
+}
+
+// suspectSettings learns the configuration file, and the settings that name files with secrets.
+func (a *app) suspectSettings(file *config.TOML) {
+	for _, text := range file.Texts() {
+		a.secrets.Suspect(text)
+	}
+	for _, s := range a.table().Settings {
+		if s.Path == config.SecretFile {
+			a.secrets.SuspectFile(*s.Value.(*string))
+		}
+	}
+}
+
+// hideArgs takes secrets out of os.Args, which the API serves as the profile cmdline.
+func (a *app) hideArgs() {
+	args := slices.Clone(os.Args)
+	for i := range args {
+		args[i] = a.secrets.Text(args[i])
+	}
+	os.Args = args
+}
