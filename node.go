@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -16,6 +17,7 @@ import (
 	"github.com/logmesh/logmesh/internal/engine/datadir"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/ops/metrics"
+	"github.com/logmesh/logmesh/internal/ops/secret"
 	"github.com/logmesh/logmesh/internal/testing/seam"
 	"github.com/logmesh/logmesh/p2p"
 )
@@ -128,6 +130,9 @@ func lastPorts(data string) []string {
 func bootstrap(network string, peers []string) (addrs []string, tickets []Ticket, err error) {
 	for _, p := range peers {
 		if !IsTicket(p) {
+			if err := p2p.CheckPeer(p); err != nil {
+				return nil, nil, badPeer(p, err)
+			}
 			addrs = append(addrs, p)
 			continue
 		}
@@ -141,6 +146,16 @@ func bootstrap(network string, peers []string) (addrs []string, tickets []Ticket
 		addrs, tickets = append(addrs, t.Peers...), append(tickets, t)
 	}
 	return addrs, tickets, nil
+}
+
+// badPeer returns the error for an entry of Config.Peers, which may be a damaged ticket or another secret.
+func badPeer(entry string, err error) error {
+	if strings.Contains(entry, TicketPrefix) {
+		return &TicketError{"prefix", "a ticket begins with " + TicketPrefix + "; remove quotes and other text around it"}
+	}
+	var r secret.Redactor
+	r.Suspect(entry)
+	return errors.New("peers: " + r.Text(err.Error()))
 }
 
 // ID is the node's peer id.

@@ -45,3 +45,16 @@ func TestSharedDirectory(t *testing.T) {
 	require.NotContains(t, log, warning)
 	require.NoError(t, third.Close())
 }
+
+// Programs log the errors of Open. These do not repeat a ticket that is quoted, cut or in the wrong place.
+func TestErrorsHaveNoTicket(t *testing.T) {
+	ticket := logmesh.Ticket{
+		Network: "local", Group: "main", Key: []byte("a group key of thirty-two bytes."),
+		Peers: []string{"/ip4/127.0.0.1/tcp/1/p2p/12D3KooWAfBVdmphtMFPVq3GEpcg3QMiRbrwD9mpd6D6fc4CswRw"},
+	}.String()
+	for _, entry := range []string{`"` + ticket + `"`, "TICKET=" + ticket, ticket[3:], ticket[40:], ticket[:len(ticket)-1], "/" + ticket[40:]} {
+		_, err := logmesh.Open(t.Context(), logmesh.Config{Peers: []string{entry}})
+		require.Error(t, err)
+		require.NotContains(t, err.Error(), ticket[len(ticket)-30:len(ticket)-15])
+	}
+}
