@@ -6,15 +6,19 @@ package logging
 import (
 	"bytes"
 	"context"
+	"encoding"
 	"fmt"
 	"io"
 	"log/slog"
 	"maps"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/lmittmann/tint"
 )
@@ -39,7 +43,7 @@ func New(w io.Writer, o Options) (log *slog.Logger, flush func()) {
 		to = slog.NewJSONHandler(w, lowest)
 	case o.Terminal:
 		colourless := os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb" // see no-color.org
-		to = tint.NewTextHandler(w, &tint.Options{Level: lowest.Level, TimeFormat: time.TimeOnly + " MST", NoColor: colourless})
+		to = tint.NewTextHandler(w, &tint.Options{Level: lowest.Level, TimeFormat: time.TimeOnly + " MST", NoColor: colourless, ReplaceAttr: asText})
 	default:
 		to = slog.NewTextHandler(w, lowest)
 	}
@@ -48,6 +52,23 @@ func New(w io.Writer, o Options) (log *slog.Logger, flush func()) {
 	}
 	h := repeats{Handler: to, state: &repeatState{of: map[repeatKey]*repeated{}}}
 	return slog.New(leveled{Handler: h, levels: o.Levels, from: o.Levels.rest}), h.state.flush
+}
+
+// asText keeps text from tickets, peers and users from controlling the terminal. Package tint writes messages as they
+// are, and lets escape sequences in values pass. It even makes one of the four characters \x1b. It quotes bytes safely.
+func asText(groups []string, a slog.Attr) slog.Attr {
+	text := a.Value.String()
+	if marshaler, ok := a.Value.Any().(encoding.TextMarshaler); ok && a.Value.Kind() == slog.KindAny {
+		data, _ := marshaler.MarshalText() // after an error tint writes nothing
+		text = string(data)
+	}
+	switch {
+	case utf8.ValidString(text) && !strings.Contains(text, `\x1b`) && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }):
+		return a
+	case a.Key == slog.MessageKey && len(groups) == 0:
+		return slog.String(a.Key, strconv.Quote(text))
+	}
+	return slog.Any(a.Key, []byte(text))
 }
 
 // redacting removes secrets. Handlers write each record at once.
