@@ -9,11 +9,12 @@ spec:
   template:
     metadata: {labels: {app: logmesh-observers}}
     spec:
-      securityContext: {runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532}
+      securityContext: {runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: logmesh
           image: logmesh
           args: [run]
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}, readOnlyRootFilesystem: true}
           env:
             - {name: LOGMESH_GROUP_KEY, value: /etc/logmesh/group.key}
             - {name: LOGMESH_LISTEN, value: /ip4/0.0.0.0/tcp/4001}

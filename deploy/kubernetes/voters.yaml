@@ -32,11 +32,12 @@ spec:
   template:
     metadata: {labels: {app: logmesh}}
     spec:
-      securityContext: {runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532}
+      securityContext: {runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: logmesh
           image: logmesh
           args: [run]
+          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}, readOnlyRootFilesystem: true}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: LOGMESH_GROUP_KEY, value: /etc/logmesh/group.key}

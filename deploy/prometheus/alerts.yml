@@ -18,6 +18,15 @@ groups:
         annotations:
           summary: "group {{ $labels.group }} has no quorum, as {{ $labels.instance }} sees it"
           runbook: docs/alerts.md#no-quorum
+      - alert: LogmeshAllDown
+        expr: >-
+          (group by (job, group) (max_over_time(logmesh_consensus_quorum[1d])) unless group by (job, group) (logmesh_consensus_quorum))
+          or on () absent(logmesh_node_info)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "no node {{ with $labels.group }}of group {{ . }} {{ end }}answers Prometheus"
+          runbook: docs/alerts.md#no-quorum
       - alert: LogmeshDiskFull
         expr: logmesh_ledger_full > 0
         labels: {severity: critical}

@@ -7,5 +7,7 @@ rule_files:
 scrape_configs:
   - job_name: logmesh
     # authorization: {credentials_file: /etc/prometheus/logmesh.token}
+    # scheme: https # with run --http-cert-file
+    # tls_config: {ca_file: /etc/prometheus/logmesh.pem}
     static_configs:
       - targets: [127.0.0.1:6171, 127.0.0.1:6172, 127.0.0.1:6173]

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -154,6 +155,32 @@ func TestDockerfile(t *testing.T) {
 		}
 	}
 	require.Equal(t, "/data", parsed(t, []string{"run"}, imageEnv(t), "").data)
+}
+
+// The build of the image gets all files of the program, and no secrets.
+func TestDockerignore(t *testing.T) {
+	rules, err := os.ReadFile("../../../.dockerignore")
+	require.NoError(t, err)
+	toRegexp := strings.NewReplacer(".", `\.`, "**/", "(.*/)?", "**", ".*", "*", "[^/]*")
+	copied := func(path string) bool {
+		is := true
+		for rule := range strings.Lines(string(rules)) { // the last one that matches decides
+			pattern, exception := strings.CutPrefix(strings.TrimSpace(rule), "!")
+			if regexp.MustCompile("^" + toRegexp.Replace(pattern) + "$").MatchString(path) {
+				is = exception
+			}
+		}
+		return is
+	}
+	const format = `{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.ImportPath}}/{{.}} {{end}}{{range .EmbedFiles}}{{$.ImportPath}}/{{.}} {{end}}{{end}}`
+	files, err := exec.Command("go", "list", "-deps", "-f", format, "../../../cmd/logmesh").Output()
+	require.NoError(t, err)
+	for _, file := range append(strings.Fields(string(files)), "go.mod", "go.sum") {
+		require.True(t, copied(strings.TrimPrefix(file, "github.com/logmesh/logmesh/")), file)
+	}
+	for _, file := range []string{"deploy/.env", "group.key", "node1/identity.key", "shop.token", "group.backup", ".git/config"} {
+		require.False(t, copied(file), file)
+	}
 }
 
 // requireCommand checks that the program has a command with these words.

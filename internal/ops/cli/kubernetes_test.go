@@ -23,19 +23,32 @@ type resource struct {
 		ServiceName              string `yaml:"serviceName"`
 		Replicas                 int
 		Template                 struct {
-			Spec struct{ Containers []container }
+			Spec struct {
+				Containers []container
+				Security   security `yaml:"securityContext"`
+				Volumes    []map[string]any
+			}
 		}
 	}
 }
 
 type container struct {
 	Args           []string
+	Security       security `yaml:"securityContext"`
 	Env            []struct{ Name, Value string }
 	ReadinessProbe probe `yaml:"readinessProbe"`
 	LivenessProbe  probe `yaml:"livenessProbe"`
 	Lifecycle      struct {
 		PreStop probe `yaml:"preStop"`
 	}
+}
+
+type security struct {
+	NonRoot      bool                  `yaml:"runAsNonRoot"`
+	User         int                   `yaml:"runAsUser"`
+	Seccomp      struct{ Type string } `yaml:"seccompProfile"`
+	Escalation   *bool                 `yaml:"allowPrivilegeEscalation"`
+	Capabilities struct{ Add, Drop []string }
 }
 
 type probe struct{ Exec struct{ Command []string } }
@@ -97,4 +110,24 @@ func TestKubernetesObservers(t *testing.T) {
 	require.False(t, a.flags.member.Found)
 	require.Equal(t, "observer", a.flags.role)
 	require.Equal(t, voters.flags.join, a.flags.join)
+}
+
+// The pods have what the standard "restricted" of pod security demands.
+func TestKubernetesRestricted(t *testing.T) {
+	for _, r := range []resource{resources(t, "voters.yaml")["StatefulSet"], resources(t, "observers.yaml")["Deployment"]} {
+		pod := r.Spec.Template.Spec
+		require.True(t, pod.Security.NonRoot)
+		require.NotZero(t, pod.Security.User)
+		require.Equal(t, "RuntimeDefault", pod.Security.Seccomp.Type)
+		for _, c := range pod.Containers {
+			require.Equal(t, new(false), c.Security.Escalation)
+			require.Equal(t, []string{"ALL"}, c.Security.Capabilities.Drop)
+			require.Empty(t, c.Security.Capabilities.Add)
+		}
+		for _, volume := range pod.Volumes {
+			for kind := range volume {
+				require.Contains(t, []string{"name", "emptyDir", "secret"}, kind)
+			}
+		}
+	}
 }
