@@ -54,20 +54,22 @@ const (
 
 // app is one run of the command.
 type app struct {
-	in        io.Reader
-	out, err  io.Writer
-	flush     func(limit time.Duration) // waits until err has written its buffer; nil: it has none
-	timeout   time.Duration             // of a request to a node; 0: none
-	node      string                    // API address of the node to ask
-	tokenFile string                    // with the API's token
-	data      string                    // data directory, of the node to ask or to run
-	config    string                    // value of --config
-	flags     runFlags
-	json      bool            // --json, of the command that runs
-	local     bool            // --local
-	rows      config.Table    // see table
-	secrets   secret.Redactor // see suspects.go
-	last      lastStart       // of the node to run
+	in           io.Reader
+	out, err     io.Writer
+	flush        func(limit time.Duration) // waits until err has written its buffer; nil: it has none
+	timeout      time.Duration             // of a request to a node; 0: none
+	node         string                    // API address of the node to ask
+	tokenFile    string                    // with the API's token
+	caFile       string                    // with the certificates to trust
+	passwordFile string                    // with the password of a proxy
+	data         string                    // data directory, of the node to ask or to run
+	config       string                    // value of --config
+	flags        runFlags
+	json         bool            // --json, of the command that runs
+	local        bool            // --local
+	rows         config.Table    // see table
+	secrets      secret.Redactor // see suspects.go
+	last         lastStart       // of the node to run
 }
 
 // start runs the command line args and returns the exit status.
@@ -208,7 +210,25 @@ func (a *app) clientOf(addr string) (*api.Client, error) {
 			c.WhenGone(fmt.Sprintf("the node of %s has ended without stopping; start it with `%s`", dir, shell.Line("logmesh", "run", "--data", dir)))
 		}
 	}
+	if err := a.useFiles(c); err != nil {
+		return nil, err
+	}
 	return c, nil
+}
+
+// useFiles gives a client the CA and the password of the settings.
+func (a *app) useFiles(c *api.Client) (err error) {
+	if a.caFile != "" {
+		err = c.UseCAFile(a.caFile)
+	}
+	switch {
+	case a.passwordFile == "":
+	case !exists(a.passwordFile): // see redactMissing
+		return errors.Join(err, hinted(errors.New("the file of --password-file is missing"), "name a file that has the line USER:PASSWORD"))
+	default:
+		return errors.Join(err, c.UsePasswordFile(a.passwordFile))
+	}
+	return err
 }
 
 // tokenOf returns the file with the token for the node at addr: --token-file, or

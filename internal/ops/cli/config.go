@@ -128,7 +128,7 @@ The exit status is 0 without errors, 2 if a setting is wrong, and 1 if only the 
 			if file == nil {
 				return err
 			}
-			if err := errors.Join(err, a.checkSettings()); err != nil {
+			if err := errors.Join(err, a.checkSettings(), a.checkClientFiles()); err != nil {
 				return err
 			}
 			a.say("nothing is wrong with the settings (%s)", cmp.Or(file.Path, "no file"))
@@ -150,6 +150,16 @@ func (a *app) checkSettings() error {
 		return err
 	}
 	return errors.Join(err, a.checkData(p.node.Data), a.checkKeyFile(p))
+}
+
+// checkClientFiles checks the CA and the password with which commands ask a node.
+func (a *app) checkClientFiles() error {
+	c, err := api.NewClient(defaultAPI) // it does not connect
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return a.useFiles(c)
 }
 
 // checkData checks that the directory has a group or will get one, and that it is

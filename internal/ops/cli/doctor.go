@@ -2,7 +2,9 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -32,9 +34,9 @@ func (a *app) doctorCommand() *cobra.Command {
 		Use:   "doctor",
 		Short: "Check a node for common faults, and name the remedies",
 		Long: `Check a node for common faults. The command examines its directory and key, the free space and sync
-time of its disk, the limit of open files, and its ports. If the node runs, it also examines the
-group: alerts, disconnected members, and the versions and clocks of the peers. Each line is ok, a
-warning or a fault, with the remedy.
+time of its disk, the limit of open files, its ports, and the token and certificate of its API. If the node
+runs, it also examines the group: alerts, disconnected members, and the versions and clocks of the peers.
+Each line is ok, a warning or a fault, with the remedy.
 
 The exit status is 0 without a fault, 1 with one, and 2 for wrong use.`,
 		Example: `  logmesh doctor
@@ -110,6 +112,7 @@ func (a *app) subject(ctx context.Context) (s doctor.Subject, closeNode func(), 
 	if err != nil {
 		return s, nil, err
 	}
+	s.API = c.Addr() // without a password
 	if _, s.Silent = c.Status(ctx); s.Silent == nil {
 		s.Node = c
 	}
@@ -123,6 +126,7 @@ func readDirectory(s *doctor.Subject) {
 	free, err := probeLock(filepath.Join(s.Data, lockFileName))
 	s.Running = err == nil && !free
 	s.Listen = datadir.Listened(s.Data)
+	s.Guard = readGuard(s.Data)
 	if dir, err := ledgerDir(s.Data, ""); err == nil && !s.Running {
 		if st, err := ledger.Stat(database.Unlocked(vfs.Default), dir); err == nil { // a node may start meanwhile
 			s.Stored = st
@@ -135,6 +139,21 @@ func readDirectory(s *doctor.Subject) {
 	case !errors.Is(err, fs.ErrNotExist):
 		s.Stale = true
 	}
+}
+
+// readGuard reads the files with which the last start in a directory guarded its API.
+func readGuard(data string) (g doctor.Guard) {
+	dir, err := filepath.Abs(data)
+	last, restart := readLastStart(dir), &app{err: io.Discard}
+	if g.Err = errors.Join(err, last.damage, restart.table().Recall(last.Settings, dir, true)); g.Err != nil {
+		return g
+	}
+	p := plan{flags: restart.flags}
+	if g.Err = restart.planGuard(&p); p.certificate != nil {
+		pair, err := tls.LoadX509KeyPair(p.flags.httpCert, p.flags.httpKey)
+		g.CertFile, g.Cert, g.Err = p.flags.httpCert, pair.Leaf, errors.Join(g.Err, err)
+	}
+	return g
 }
 
 func (a *app) supportCommand() *cobra.Command {
@@ -245,7 +264,7 @@ func (a *app) learnSecrets(s doctor.Subject) {
 	for _, key := range keys {
 		a.secrets.Add(key)
 	}
-	if token, err := api.ReadToken(a.tokenOf(s.API)); err == nil {
+	if token, err := api.ReadToken(a.tokenOf(cmp.Or(a.node, s.API))); err == nil {
 		a.secrets.Add([]byte(token))
 	}
 }

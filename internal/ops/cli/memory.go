@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"log/slog"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -21,12 +20,15 @@ const (
 	maxGCPercent = 300
 )
 
+// memoryLimitErr says why tuneMemory could not read a limit.
+var memoryLimitErr error
+
 // tuneMemory sets GOMEMLIMIT and GOGC, unless the environment has them. Near the limit, the garbage collector runs
 // more often, and caches are smaller. Without a limit the kernel would end the process.
+//
+// Many systems have no control groups, and so no limit to read. That is no reason for a message: `run` logs it.
 func tuneMemory() {
-	if _, err := memlimit.Set(memlimit.WithRatio(goShare)); err != nil {
-		slog.Warn("cannot read the container's memory limit; set GOMEMLIMIT", "err", err)
-	}
+	_, memoryLimitErr = memlimit.Set(memlimit.WithRatio(goShare))
 	if os.Getenv("GOGC") == "" {
 		paceGC(struct{}{})
 	}

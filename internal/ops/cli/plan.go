@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 
 	"github.com/logmesh/logmesh"
@@ -13,6 +14,7 @@ import (
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/text"
 	"github.com/logmesh/logmesh/internal/ops/api"
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
 	"github.com/logmesh/logmesh/internal/ops/config"
 	"github.com/logmesh/logmesh/internal/ops/logging"
 	"github.com/logmesh/logmesh/internal/ops/metrics"
@@ -23,9 +25,10 @@ type plan struct {
 	flags            runFlags
 	node             logmesh.Config
 	group            logmesh.GroupConfig
-	token, tokenFile string // the API's token and its file; empty: none
-	instance         string // proves to clients that they reached this run
-	httpAny          bool   // take a free port if that of http is taken
+	token, tokenFile string           // the API's token and its file; empty: none
+	certificate      *api.Certificate // of the API; nil: it speaks plain HTTP
+	instance         string           // proves to clients that they reached this run
+	httpAny          bool             // take a free port if that of http is taken
 	keys             *keyring
 	invited          bool     // a ticket invites the node to a restricted group
 	guest            bool     // the data directory has the membership and key of another group
@@ -43,17 +46,7 @@ type plan struct {
 func (a *app) plan(f runFlags) (p plan, err error) {
 	p.flags, p.node, p.group, p.instance = f, f.node, f.member, api.NewInstance()
 	a.reportRestart()
-	if f.httpToken != "" {
-		if p.token, err = api.ReadToken(f.httpToken); err != nil {
-			return p, err
-		}
-		if text.Slip(p.token) != nil {
-			a.say("warning: the quotes around the token in %s are a part of it", f.httpToken)
-		}
-		if p.tokenFile, err = filepath.Abs(f.httpToken); err != nil {
-			return p, err
-		}
-	}
+	guardErr := a.planGuard(&p)
 	for _, tag := range f.node.Tags {
 		if slip := text.Slip(tag); slip != nil {
 			a.say("warning: the tag %q is taken as it is: %v", a.secrets.Text(tag), slip)
@@ -62,7 +55,7 @@ func (a *app) plan(f runFlags) (p plan, err error) {
 	t := a.table()
 	p.httpAny = t.Lookup("http").Origin.Source == config.FromDefault
 	p.node.Data, err = a.dataPath()
-	err = errors.Join(err, p.peers(), p.group.Role.UnmarshalText([]byte(f.role)))
+	err = errors.Join(guardErr, err, p.peers(), p.group.Role.UnmarshalText([]byte(f.role)))
 	if p.group.Voters != 0 && !p.group.Found {
 		err = errors.Join(err, usagef("%v is for --found: a group's founding decides it", t.Lookup("voters").Origin))
 	}
@@ -77,6 +70,39 @@ func (a *app) plan(f runFlags) (p plan, err error) {
 	p.serveRate.Store(p.group.ServeRate)
 	p.keys = p.newKeyring()
 	return p, err
+}
+
+// planGuard reads the token and the certificate of the API.
+func (a *app) planGuard(p *plan) error {
+	var tokenErr, certErr error
+	if file := p.flags.httpToken; file != "" {
+		if p.token, tokenErr = api.ReadToken(file); tokenErr == nil {
+			p.tokenFile, tokenErr = filepath.Abs(file)
+		}
+		if text.Slip(p.token) != nil {
+			a.say("warning: the quotes around the token in %s are a part of it", file)
+		}
+	}
+	switch f := p.flags; {
+	case f.httpCert == "" && f.httpKey == "":
+	case f.httpCert == "" || f.httpKey == "":
+		certErr = hinted(usagef("HTTPS needs both --http-cert-file and --http-key-file"), "if one file has certificate and key, name it twice")
+	case strings.HasPrefix(f.http, transport.UnixPrefix):
+		certErr = hinted(usagef("a socket does not speak HTTPS"), "give --http host:port, or leave out --http-cert-file and --http-key-file")
+	default:
+		p.certificate, certErr = api.ReadCertificate(f.httpCert, f.httpKey)
+	}
+	return errors.Join(tokenErr, certErr)
+}
+
+const httpsPrefix = "https://"
+
+// scheme returns what stands before the host of the API in node.json and in --node.
+func (p *plan) scheme() string {
+	if p.certificate != nil {
+		return httpsPrefix
+	}
+	return ""
 }
 
 // checkNames refuses names with slips, such as a line end, because the node would wait for members for

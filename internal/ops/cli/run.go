@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/database"
 	"github.com/logmesh/logmesh/internal/engine/errno"
 	"github.com/logmesh/logmesh/internal/ops/api"
@@ -50,7 +51,7 @@ type runFlags struct {
 	join                                 []string
 	joinFile                             string
 	pprof                                bool
-	httpToken                            string // file
+	httpToken, httpCert, httpKey         string // files
 	httpPrefix                           string
 	httpHosts, httpOrigins               []string
 	chaos                                chaosFlags
@@ -96,6 +97,9 @@ func (a *app) run(ctx context.Context, f runFlags) error {
 	var flush func()
 	p.node.Logger, p.recent, flush = a.startLog(f)
 	defer flush()
+	if memoryLimitErr != nil {
+		p.node.Logger.Debug("no memory limit is known; GOMEMLIMIT sets one", "err", memoryLimitErr)
+	}
 	if a.noGroup(p.node.Data) {
 		return nothingToRun(p.node.Data)
 	}
@@ -144,7 +148,7 @@ func (a *app) serve(ctx context.Context, p plan) (err error) {
 	p.notify = newNotifier()
 	defer p.notify.stopping()
 	addr := apiAddress(l)
-	ready := func(g *logmesh.Group) error { return a.announce(p, node, g, addr) }
+	ready := func(g *logmesh.Group) error { return a.announce(p, node, g, p.scheme()+addr) }
 	var stopped error // the group has removed this node
 	for repairs := 0; ; {
 		err := a.runGroup(ctx, p, node, l, ready)
@@ -218,7 +222,7 @@ func (a *app) runGroup(ctx context.Context, p plan, node *logmesh.Node, l net.Li
 	served.Metrics, served.Observe, served.Web = p.scrapes, p.requests.Answered, web.New()
 	served.Logger, served.Log = p.node.Logger, p.recent.Records
 	served.Token, served.AskToken, served.Instance, served.Profiles = p.token, isPublic(l), p.instance, p.flags.pprof
-	served.Hosts, served.Origins, served.Prefix = p.flags.httpHosts, p.flags.httpOrigins, p.flags.httpPrefix
+	served.Hosts, served.Origins, served.Prefix, served.Certificate = p.flags.httpHosts, p.flags.httpOrigins, p.flags.httpPrefix, p.certificate
 	server := api.NewServer(served, apiAddress(l))
 	failed := make(chan error, 1)
 	go func() { failed <- server.Serve(l) }()
@@ -293,7 +297,7 @@ func (a *app) listenAPI(p plan) (net.Listener, error) {
 	l, err := net.Listen("tcp", p.flags.http)
 	if err != nil && p.httpAny && errno.PortTaken(err) {
 		if l, err = net.Listen("tcp", "127.0.0.1:0"); err == nil {
-			a.say("port %s is taken; the API is at http://%s", p.flags.http, l.Addr())
+			a.say("port %s is taken; the API is at %s", p.flags.http, shownAPI(p.scheme()+l.Addr().String()))
 		}
 	}
 	if err != nil && errno.PortTaken(err) {
@@ -323,7 +327,7 @@ func (a *app) announce(p plan, node *logmesh.Node, group *logmesh.Group, apiAddr
 	line := func(format string, args ...any) { lines = append(lines, secret.Redact(fmt.Sprintf(format, args...))) }
 	line("logmesh %s", readBuildInfo().Version)
 	line("  node       %s", node.ID())
-	line("  group      %s in network %s", t.Group, t.Network)
+	line("  group      %s in network %s", codec.Printable(t.Group), codec.Printable(t.Network)) // they may come from a ticket
 	for i, addr := range file.Addrs[:min(len(file.Addrs), shownAddrs)] {
 		line("  %-9s  %s", []string{"addresses", ""}[min(i, 1)], addr)
 	}
@@ -344,7 +348,7 @@ func (a *app) announce(p plan, node *logmesh.Node, group *logmesh.Group, apiAddr
 
 // shownAPI is an API's address for people.
 func shownAPI(addr string) string {
-	if strings.HasPrefix(addr, transport.UnixPrefix) {
+	if strings.HasPrefix(addr, transport.UnixPrefix) || strings.HasPrefix(addr, httpsPrefix) {
 		return addr
 	}
 	return "http://" + addr

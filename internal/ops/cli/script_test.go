@@ -63,6 +63,8 @@ func TestMain(m *testing.M) {
 //	scrape DIR [PATH]           prints the metrics of the node in DIR, or another answer
 //	manager FILE                is a service manager: sets $NOTIFY_SOCKET, and writes what it is told into a file
 //	deployed SCRAPE             checks that a scrape has what the rules and the dashboard of deploy/ read
+//	certificate CERT KEY TIME   writes a certificate for 127.0.0.1 that is its own CA, and ends after a time such as 24h
+//	nginx DIR                   starts nginx as docs/operating.md says, before the node in DIR, and sets $PROXY
 //	webserver                   starts a server that is no node, and sets $WEB
 func TestCommands(t *testing.T) {
 	t.Parallel()
@@ -74,8 +76,13 @@ func TestCommands(t *testing.T) {
 			env.Setenv("XDG_DATA_HOME", filepath.Join(env.WorkDir, "xdg"))
 			env.Setenv("HOME", env.WorkDir)
 			env.Setenv("ERRORS", listed)
+			env.Setenv("MANUAL", filepath.Join(filepath.Dir(listed), "operating.md"))
 			env.Setenv("CR", "\r")
 			return nil
+		},
+		Condition: func(string) (bool, error) { // [nginx]
+			_, err := nginxProgram()
+			return err == nil, nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"fakenode": fakeNode,
@@ -93,6 +100,9 @@ func TestCommands(t *testing.T) {
 			"provokes":  provokes,
 			"webserver": webServer,
 			"manager":   manager,
+
+			"certificate": certificate,
+			"nginx":       nginx,
 		},
 	})
 }
@@ -132,7 +142,7 @@ func fakeNode(ts *testscript.TestScript, neg bool, args []string) {
 			slices.SortFunc(services, func(a, b status.MeshService) int { return strings.Compare(a.Name, b.Name) })
 			return services
 		},
-		Store: store, Tables: bank(ts), Members: members, Status: func() logmesh.Status { return st }, Syncs: seen.syncs, Peers: seen.peers, Boot: "fake",
+		Store: store, Tables: bank(ts), Members: members, Status: func() logmesh.Status { return st }, Syncs: seen.syncs, Peers: seen.peers, Boot: "fake", Prefix: "/logmesh",
 		SetServeRate: func(r int64) {
 			data, _ := json.Marshal(r)
 			_ = os.WriteFile(rate, append(data, '\n'), 0o600)

@@ -123,6 +123,16 @@ func (a *app) settings() config.Table {
 			Remember: &config.Memory{Loss: "that token ends, and an API on loopback or a socket takes requests without any token"},
 		},
 		{
+			Name: "http-cert-file", Scope: forRun, Value: &f.httpCert, Path: config.File,
+			Help:     "`file` with the certificate of the API and its chain, in PEM. The API then speaks HTTPS only. The node reads it again when it changes",
+			Remember: &config.Memory{Loss: "the API speaks plain HTTP, and others on the network can read its tokens"},
+		},
+		{
+			Name: "http-key-file", Scope: forRun, Value: &f.httpKey, Path: config.SecretFile,
+			Help:     "`file` with the key of that certificate, in PEM: mode 0600",
+			Remember: &config.Memory{Loss: "the API has no key for HTTPS"},
+		},
+		{
 			Name: "http-host", Scope: forRun, Value: &f.httpHosts, Check: api.CheckHost,
 			Help:     "`name` of a proxy that forwards requests to the API, for example ops.example; can be repeated. Without a token, requests with other names are refused",
 			Remember: &config.Memory{Loss: "without a token, the API refuses the requests of that proxy"},
@@ -152,11 +162,19 @@ func (a *app) settings() config.Table {
 		{
 			Name: "node", Scope: forClient, Value: &a.node, Path: config.Socket, Check: checkNode,
 			Redact: func(addr string) string { return a.secrets.Text(transport.Redact(addr)) },
-			Help:   "API `address` of the node, host:port, unix:PATH or the URL of a proxy (default: that of --data, or else " + defaultAPI + ")",
+			Help:   "API `address` of the node, host:port, unix:PATH, https://host:port or the URL of a proxy (default: that of --data, or else " + defaultAPI + ")",
 		},
 		{
 			Name: "token-file", Scope: forClient, Value: &a.tokenFile, Path: config.SecretFile,
 			Help: "`file` with the token for the node's API (default: the file named in its node.json)",
+		},
+		{
+			Name: "ca-file", Scope: forClient, Value: &a.caFile, Path: config.File,
+			Help: "`file` with the certificates to trust for HTTPS, in PEM. With it, host:port means https://host:port (default: those of the system; --data needs none)",
+		},
+		{
+			Name: "password-file", Scope: forClient, Value: &a.passwordFile, Path: config.SecretFile, Redact: redactMissing,
+			Help: "`file` with USER:PASSWORD for a proxy before the node: mode 0600",
 		},
 		{
 			Name: "timeout", Scope: forClient, Value: &a.timeout, Check: checkTimeout,

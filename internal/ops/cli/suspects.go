@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/logmesh/logmesh/internal/ops/config"
+	"github.com/logmesh/logmesh/internal/ops/secret"
 )
 
 // Users put secrets in the wrong place, and errors repeat their input. So app.secrets learns all input that
@@ -42,6 +43,14 @@ func (a *app) suspectSettings(file *config.TOML) {
 			a.secrets.SuspectFile(*s.Value.(*string))
 		}
 	}
+}
+
+// redactMissing hides the path of a missing file with a password. Any word may be the password itself.
+func redactMissing(path string) string {
+	if path != "" && !exists(path) {
+		return secret.Removed
+	}
+	return path
 }
 
 // hideArgs takes secrets out of os.Args, which the API serves as the profile cmdline.

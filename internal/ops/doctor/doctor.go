@@ -24,6 +24,7 @@ type Subject struct {
 	Version string   // of this program; empty: not compared
 	Listen  []string // multiaddrs on which the node is reached, or was at its last start
 	API     string   // address of its API; empty: not known
+	Guard   Guard    // of its API, at the last start
 
 	Stored ledger.Stats // what the directory of a stopped node knows; zero: nothing, or a process has locked it
 
@@ -60,6 +61,7 @@ func Examine(ctx context.Context, s Subject) []Finding {
 		s.directory(&f)
 		s.disk(&f)
 		s.key(&f)
+		s.Guard.check(&f, time.Now())
 		s.stored(&f)
 		s.admission(&f)
 	}

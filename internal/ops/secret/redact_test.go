@@ -75,7 +75,7 @@ func TestOrdinaryInputIsNoSuspect(t *testing.T) {
 	require.NoError(t, os.Mkdir(existing, 0o700))
 	for _, input := range []string{
 		"/ip4/127.0.0.1/tcp/4001/p2p/" + peer, "/dns4/logmesh-0.logmesh.default.svc/udp/4001/quic-v1", peer[:30], existing + "/node1",
-		"/Users/AdaLovelace/Library/ApplicationSupport/logmesh", "https://ops.example:8443/logmesh", "unix:@abstract", "nightly-2026-12-24T03-00-00Z.backup",
+		"/Volumes/AdaLovelace/Library/ApplicationSupport/logmesh", "https://ops.example:8443/logmesh", "unix:@abstract", "nightly-2026-12-24T03-00-00Z.backup",
 		"/run/secrets/logmesh/api-token", "production-group-of-2026.key",
 	} {
 		var r Redactor
