@@ -2,10 +2,7 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path"
 	"strings"
 	"time"
@@ -27,11 +24,14 @@ The export never writes outside DIR. It fails before the first write if a key is
 valid path below DIR. Invalid are absolute paths, paths with . or .. or an empty part, and a key that
 is the directory of another key.
 It stops at a key whose path in DIR has a link. It replaces existing files only with
---overwrite. Values that change during the export may be old or new in the copy.`,
+--overwrite. Values that change during the export may be old or new in the copy.
+
+The files get their names when all values are durable. If the command is interrupted, run it again: a new
+DIR does not exist until then, and "kv import" refuses one that existed.`,
 		Example: "  logmesh kv export ./copy && diff -r ./tree ./copy",
 		Args:    exactArgs("DIR"),
 	}, func(ctx context.Context, c *api.Client, args []string) error {
-		e := export{app: a, store: c, overwrite: overwrite, made: map[string]bool{".": true}}
+		e := export{app: a, store: c, overwrite: overwrite}
 		return e.run(ctx, args[0])
 	})
 	a.readFlag(cmd)
@@ -39,34 +39,31 @@ It stops at a key whose path in DIR has a link. It replaces existing files only 
 	return a.jsonFlag(cmd, "print the summary as JSON")
 }
 
-// export writes keys as files below root, and never outside.
+// export writes keys as files below a directory, and never outside.
 type export struct {
 	app       *app
 	store     api.Store
 	overwrite bool
 
-	root  *os.Root
-	made  map[string]bool // directories that exist and are no links
+	stage *stage
 	keys  int64
 	bytes int64
 }
 
-func (e *export) run(ctx context.Context, dir string) error {
+func (e *export) run(ctx context.Context, dir string) (err error) {
 	began := time.Now()
 	if err := e.checkKeys(ctx); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if e.stage, err = openStage(dir); err != nil {
 		return err
 	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return err
-	}
-	defer root.Close() //nolint:errcheck // each file was closed and checked
-	e.root = root
+	defer e.stage.close()
 	q := api.ScanQuery{Read: e.app.read()}
 	if err := e.app.eachItem(ctx, e.store, q, e.write); err != nil {
+		return err
+	}
+	if err := e.stage.finish(); err != nil {
 		return err
 	}
 	d := time.Since(began)
@@ -106,6 +103,9 @@ func checkFileKey(key string) error {
 	if path.IsAbs(key) {
 		return unexportable(key, "it is an absolute path")
 	}
+	if first, _, _ := strings.Cut(key, "/"); first == stageName {
+		return unexportable(key, "its name is that of an unfinished export")
+	}
 	for part := range strings.SplitSeq(key, "/") {
 		switch {
 		case part == "":
@@ -124,63 +124,14 @@ func (e *export) write(item api.Item) error {
 	if err := checkFileKey(item.Key); err != nil {
 		return err // the file was written after the check
 	}
-	if err := e.makeDir(path.Dir(item.Key)); err != nil {
-		return unexportable(item.Key, err.Error())
+	err := e.stage.free(item.Key, item.Value, e.overwrite)
+	if err == nil {
+		err = e.stage.write(item.Key, item.Value)
 	}
-	if err := e.writeFile(item.Key, item.Value); err != nil {
+	if err != nil {
 		return unexportable(item.Key, err.Error())
 	}
 	e.keys++
 	e.bytes += int64(len(item.Value))
 	return nil
-}
-
-// makeDir makes a directory and those above it. A link on the way is refused,
-// even one that stays inside.
-func (e *export) makeDir(dir string) error {
-	if e.made[dir] {
-		return nil
-	}
-	if err := e.makeDir(path.Dir(dir)); err != nil {
-		return err
-	}
-	err := e.root.Mkdir(dir, 0o755)
-	if err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	info, err := e.root.Lstat(dir)
-	if err != nil {
-		return err
-	}
-	if !info.IsDir() {
-		return fmt.Errorf("%s is there and not a directory", quoted(dir))
-	}
-	e.made[dir] = true
-	return nil
-}
-
-func (e *export) writeFile(name string, value []byte) error {
-	if e.overwrite {
-		if info, err := e.root.Lstat(name); err == nil && info.Mode().IsRegular() {
-			if err := e.root.Remove(name); err != nil {
-				return err
-			}
-		}
-	}
-	f, err := e.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	if errors.Is(err, fs.ErrExist) {
-		return e.existsError(name)
-	}
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(value)
-	return errors.Join(err, f.Close())
-}
-
-func (e *export) existsError(name string) error {
-	if info, err := e.root.Lstat(name); err == nil && !info.Mode().IsRegular() {
-		return errors.New("what is there under its name is not a regular file")
-	}
-	return errors.New("a file is there already (--overwrite replaces it)")
 }

@@ -215,6 +215,9 @@ type tree string
 // check finds names that cannot be keys.
 func (t tree) check() error {
 	return t.walk(func(_ *os.Root, path string, _ fs.DirEntry) error {
+		if path == stageName {
+			return hinted(fmt.Errorf("an export into %s has not ended, so files may be missing", t), "run `logmesh kv export` again; nothing was written")
+		}
 		if err := api.CheckKey(path); err != nil {
 			return hinted(fmt.Errorf("%s cannot be imported: %w", quoted(filepath.Join(string(t), path)), err), "rename it; nothing was written")
 		}
