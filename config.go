@@ -148,6 +148,8 @@ type GroupConfig struct {
 	// minutes, the group removes it, and Join makes it a new member. A node without Config.Data is
 	// always ephemeral.
 	Ephemeral bool
+	// Backups makes this node write backups by itself. Default: it writes none.
+	Backups BackupSchedule
 }
 
 func (c GroupConfig) withDefaults() GroupConfig {
@@ -180,7 +182,7 @@ func (c GroupConfig) Validate() error {
 	case c.Found && c.Role == codec.RoleObserver:
 		return errors.New("the node that founds a group is its first voter, not an observer")
 	}
-	return nil
+	return c.Backups.validate()
 }
 
 // horizon returns how many blocks Raft keeps for followers that are a little behind: fewer if little of the log

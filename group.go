@@ -19,6 +19,7 @@ import (
 	"github.com/logmesh/logmesh/internal/engine/ledger"
 	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/internal/ops/alerts"
+	"github.com/logmesh/logmesh/internal/ops/backups"
 	"github.com/logmesh/logmesh/internal/testing/seam"
 	"github.com/logmesh/logmesh/machine"
 	"github.com/logmesh/logmesh/p2p"
@@ -46,6 +47,7 @@ type Group struct {
 	problems    atomic.Pointer[alerts.Seen] // as monitor saw them last
 
 	compared atomic.Pointer[Comparison] // the last one; nil: there was none
+	backups  *backups.Schedule          // nil: there is none
 
 	closeErr error // set before done is closed
 	stopped  bool  // it has given its name up; node.mu guards it
@@ -115,15 +117,19 @@ func (n *Node) join(ctx context.Context, cfg GroupConfig, machines *state.Machin
 	g := &Group{node: n, cfg: cfg, machines: machines, boot: hex.EncodeToString(randomBytes(8)), id: groupID(n.cfg.Network, cfg.Name), opened: make(chan struct{}), done: make(chan struct{}), wake: make(chan struct{}, 1), monitorDone: make(chan struct{})}
 	g.problems.Store(&alerts.Seen{})
 	g.setTicketKey(slices.Concat([][]byte{cfg.Key}, cfg.MoreKeys))
-	err := g.openMember(ctx)
+	err := g.openBackups()
+	if err == nil {
+		err = g.openMember(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
+	g.member.State.Recovered = func() bool { return len(g.member.Ledger.Before()) > 0 }
 	g.host = machine.NewHost(backend{g})
 	fromList := g.foundsFromList()
 	g.actors = actors.New(actors.Config{
 		Self: n.id, Group: g.id, Ledger: g.member.Ledger, State: g.member.State, Procedures: machines.Procedures, Role: cfg.Role, Addrs: n.bareAddrs,
-		OnNews: g.recordEvents, ServeRate: cfg.ServeRate, Plain: cfg.NoCompression, ReplaceDead: cfg.ReplaceDead, Ephemeral: cfg.Ephemeral, FromList: fromList, Voters: cfg.Voters, KeepLog: cfg.KeepLog, HorizonBlocks: cfg.horizon(), Trust: cfg.Trust, Random: fillRandom, Invitation: g.invitation(),
+		OnNews: g.recordEvents, ServeRate: cfg.ServeRate, Plain: cfg.NoCompression, ReplaceDead: cfg.ReplaceDead, Ephemeral: cfg.Ephemeral, FromList: fromList, Hold: g.holdRecovered(), Voters: cfg.Voters, KeepLog: cfg.KeepLog, HorizonBlocks: cfg.horizon(), Trust: cfg.Trust, Random: fillRandom, Invitation: g.invitation(),
 		Logger: n.log.With("group", cfg.Name), CommitTook: n.met.CommitTook(cfg.Name), CatchUpTook: n.met.CatchUpTook(cfg.Name),
 	})
 	h := &handler{Group: g.actors, owner: g, founded: make(chan codec.LogID, 1)}
@@ -144,6 +150,7 @@ func (n *Node) join(ctx context.Context, cfg GroupConfig, machines *state.Machin
 	go g.closeAfterActors()
 	go g.monitor()
 	go g.verifyDaily()
+	g.backups.Start()
 	return g, nil
 }
 
@@ -224,8 +231,12 @@ func (g *Group) isFounding() bool {
 // foundsFromList reports whether the group may have to be founded by the first node of Config.Peers, which all nodes
 // have in common. The list then has addresses without peer ids.
 func (g *Group) foundsFromList() bool {
-	return g.cfg.Found && g.logIsEmpty() &&
-		slices.ContainsFunc(g.node.dial, func(addr string) bool { return !strings.Contains(addr, "/p2p/") })
+	return g.cfg.Found && g.logIsEmpty() && g.dialsList()
+}
+
+// dialsList reports whether Config.Peers has addresses without peer ids.
+func (g *Group) dialsList() bool {
+	return slices.ContainsFunc(g.node.dial, func(addr string) bool { return !strings.Contains(addr, "/p2p/") })
 }
 
 func (g *Group) logIsEmpty() bool {
@@ -278,6 +289,7 @@ func (g *Group) rebond() {
 // closeAfterActors closes everything when the actors have stopped, by themselves or by Close.
 func (g *Group) closeAfterActors() {
 	<-g.actors.Done()
+	g.backups.Stop()
 	g.closeErr = errors.Join(g.net.Close(), g.member.Close())
 	g.node.stopped(g)
 	close(g.done)

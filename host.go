@@ -63,16 +63,23 @@ func (b backend) Machines() *state.Machines { return b.g.machines }
 func (b backend) Now() time.Time            { return time.Now() }
 
 func (b backend) Confirm(ctx context.Context) error {
-	index, err := b.g.actors.ReadIndex(ctx)
-	switch {
-	case errors.Is(err, context.DeadlineExceeded):
-		return b.g.withCause(b.g.actors.NotTaken(err))
-	case errors.Is(err, ErrNoLeader):
-		return b.g.withCause(b.g.actors.WithQuorum(err))
-	case err != nil:
-		return b.g.withCause(err)
+	index, err := b.g.readIndex(ctx)
+	if err != nil {
+		return err
 	}
 	return b.g.withCause(b.g.actors.Applied(ctx, index))
+}
+
+// readIndex returns an index that is at least that of each acknowledged write.
+func (g *Group) readIndex(ctx context.Context) (codec.Index, error) {
+	index, err := g.actors.ReadIndex(ctx)
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		err = g.actors.NotTaken(err)
+	case errors.Is(err, ErrNoLeader):
+		err = g.actors.WithQuorum(err)
+	}
+	return index, g.withCause(err)
 }
 
 func (b backend) Execute(ctx context.Context, request []byte) (state.Outcome, error) {

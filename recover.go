@@ -8,10 +8,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/ledger"
+	"github.com/logmesh/logmesh/p2p"
 )
 
 // RecoverConfig names a group on a stopped node.
@@ -70,11 +72,14 @@ func PlanRecovery(cfg RecoverConfig) (Recovery, error) {
 //
 // It fails, and changes nothing, if the directory has no such group, is in use or
 // damaged, if the node had not joined yet, or if it is the only voter and needs no
-// recovery. A crash leaves the old log or the new one. If the node then still refuses
-// to start, run Recover again.
+// recovery. A crash leaves the old log or the new one: run Recover again. Until the node
+// has started, that returns the same log.
+//
+// All tokens and invitations end. The indexes that only the lost members had are given out again.
+// The tokens of locks continue above those of the lost members.
 func Recover(cfg RecoverConfig) (Recovery, error) {
 	r, st, err := planRecovery(cfg)
-	if err != nil {
+	if err != nil || !r.NewLog.IsZero() {
 		return r, err
 	}
 	m, err := groupdir.Open(ledger.Options{Dir: groupdir.Path(cfg.Data, r.Group), Group: st.Group, Peer: st.Peer})
@@ -103,7 +108,11 @@ func planRecovery(cfg RecoverConfig) (r Recovery, st ledger.Stats, err error) {
 	r.Peer, r.RaftID, r.Removed, r.Lost, r.Log = st.Peer, st.RaftID, st.Removed, st.Lost, end.Config.Log
 	r.Last, r.Committed, r.Members, r.Voters = end.Last, end.Hard.Commit, end.Config.Members, end.Config.Voters()
 	if r.Voters == 1 && r.Role() == codec.RoleVoter && r.Removed == 0 && r.Lost == "" {
-		return r, st, errors.New("nothing to recover: this member is the only voter of its group")
+		if !groupdir.JustRecovered(end.Config, end.Last.Index) {
+			return r, st, errors.New("nothing to recover: this member is the only voter of its group")
+		}
+		ended := end.Config.Before[len(end.Config.Before)-1]
+		r.Log, r.NewLog, r.Index = ended.Log, end.Config.Log, ended.Index
 	}
 	return r, st, nil
 }
@@ -133,4 +142,53 @@ func (cfg RecoverConfig) explain(err error) error {
 		return fmt.Errorf("take the directory of a member: %w", ledger.ErrNotAdopted)
 	}
 	return fmt.Errorf("recover the group in %s: %w", cfg.Data, err)
+}
+
+// Each restore and each recovery makes a group of its own. An operator who does it on each voter would get several groups
+// that all take writes. So such a node asks the peers in Config.Peers before it leads for the first time.
+
+// holdRecovered returns the actors.Config.Hold of a node that has not led since a restore or a recovery, and has peers
+// to ask. Otherwise it returns nil.
+func (g *Group) holdRecovered() func() string {
+	l := g.member.Ledger
+	if _, config := l.RaftApplied(); len(g.node.dial) == 0 || !groupdir.JustRecovered(config, l.LastIndex()) {
+		return nil
+	}
+	restored, began := groupdir.Restored(g.dir(), l.LogID()), time.Now()
+	return func() string {
+		rivals, silent := askConfigured(g.net.Configured(), g.net.Refusals())
+		waited := time.Since(began)
+		switch {
+		case len(rivals) > 0:
+			return fmt.Sprintf("another log of the group is at %s, as after a restore on several nodes. Keep one node. Stop all others, "+
+				"move their directories %s aside, and start them again: they join it", strings.Join(rivals, ", "), groupdir.Path("", g.cfg.Name))
+		case len(silent) == 0:
+			return ""
+		case restored && g.dialsList(), waited < foundingWait, waited < foundingLimit && g.net.Undecided():
+			return "this node leads when its configured peers have answered that they have no other log of the group; waiting for " +
+				strings.Join(silent, ", ") + ". If they are gone, start it without them (--join, Config.Peers)"
+		}
+		return ""
+	}
+}
+
+// askConfigured returns the addresses of the configured peers that have another log, and of those that have not answered.
+// A peer whose log has ended with this one's recovery is neither.
+func askConfigured(peers []p2p.ConfiguredPeer, refusals []p2p.Refusal) (rivals, silent []string) {
+	logs := map[PeerID]*p2p.RefusedError{}
+	for _, r := range refusals {
+		if refused, ok := errors.AsType[*p2p.RefusedError](r.Err); ok && refused.Field == "log" {
+			logs[r.Peer] = refused
+		}
+	}
+	for _, p := range peers {
+		switch other := logs[p.Peer]; {
+		case p.Self, p.Bonded:
+		case other == nil:
+			silent = append(silent, p.Addr)
+		case other.TheirsEnded == 0:
+			rivals = append(rivals, p.Addr)
+		}
+	}
+	return rivals, silent
 }

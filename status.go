@@ -68,7 +68,7 @@ func (g *Group) statusAndProblems() (Status, alerts.Seen) {
 	if len(s.Bonds) == 0 && (s.Phase == PhaseJoining || s.Phase == PhaseRepairing) {
 		s.Detail = strings.TrimPrefix(s.Detail+"; "+g.whyNoBond(s), "; ")
 	}
-	s.Compared = g.compared.Load()
+	s.Compared, s.Backups = g.compared.Load(), g.backups.Status()
 	var seen alerts.Seen
 	seen, s.Alerts = alerts.Look(*g.problems.Load(), &s, g.actors.Syncs(0), g.net.Refusals(), time.Now())
 	return s, seen

@@ -75,14 +75,15 @@ type raftActor struct {
 	random     func([]byte)
 	request    func(command []byte, done func()) (abandon func())
 	guests     *guests
-	invited    bool   // this node was invited to a restricted group
-	review     func() // called when the rights of members have changed
+	invited    bool          // this node was invited to a restricted group
+	review     func()        // called when the rights of members have changed
+	hold       func() string // tryFounding, or Config.Hold
 
 	// shared
 	view atomic.Pointer[raftView]
 
 	// owned by the actor
-	founding       string    // what this node waits for before it founds or joins the group; see tryFounding. Empty: nothing
+	founding       string    // what this node waits for before it founds or joins the group, as hold says. Empty: nothing
 	foundAfter     time.Time // see foundingWait; zero: not known yet
 	core           *consensus.Core
 	settled        bool              // see unsettled
@@ -230,7 +231,8 @@ func (r *raftActor) tick(count int) {
 		return
 	}
 	if r.founding != "" {
-		r.tryFounding()
+		r.founding = r.hold()
+		r.begin()
 		return
 	}
 	r.lookForQuorum()

@@ -27,8 +27,8 @@ const foundingWait = 12 * time.Second
 const foundingSearch = "looking for members of the group before it is founded"
 
 // tryFounding founds the group if this node has to. Otherwise this node joins as soon as it knows that another one has the
-// group, or founds it.
-func (r *raftActor) tryFounding() {
+// group, or founds it. tryFounding returns what this node waits for until then.
+func (r *raftActor) tryFounding() (wait string) {
 	may, wait := mayFound(r.network.Configured())
 	now := r.sched.Now()
 	if may && r.foundAfter.IsZero() {
@@ -45,11 +45,10 @@ func (r *raftActor) tryFounding() {
 		r.random(nonce[:])
 		if err := groupdir.Found(r.ledger, r.self, r.addrs(), r.voters, nonce); err != nil {
 			r.fail(err)
-			return
+			return err.Error()
 		}
 	}
-	r.founding = wait
-	r.begin()
+	return wait
 }
 
 // mayFound reports whether this node is the first one of a list, and all others answer. wait says which nodes have to

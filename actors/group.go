@@ -43,6 +43,10 @@ type Config struct {
 	Voters    int  // the number of voters that a group gets that is founded so
 	Ephemeral bool // this node does not return after its end
 
+	// Hold returns why this node must not take part in the group yet. It is called at each tick, until it returns an empty
+	// string. It may be nil.
+	Hold func() string
+
 	// See consensus.Config.
 	ReplaceDead    time.Duration
 	Absence        consensus.Absence
@@ -188,8 +192,11 @@ func (g *Group) spawn() {
 			return func() { g.Abandon(call) }
 		},
 	}
-	if cfg.FromList {
-		g.consensus.founding = foundingSearch
+	switch {
+	case cfg.FromList:
+		g.consensus.founding, g.consensus.hold = foundingSearch, g.consensus.tryFounding
+	case cfg.Hold != nil:
+		g.consensus.founding, g.consensus.hold = cfg.Hold(), cfg.Hold
 	}
 	g.provider.spawn(g.provider, g.fail)
 	g.replay.spawn(g.replay, g.fail)

@@ -22,6 +22,8 @@ func (r *raftActor) members() codec.Configuration {
 	config := r.ledger.HeadConfig()
 	if r.core != nil {
 		config = r.core.Configuration()
+	} else if _, applied := r.ledger.RaftApplied(); applied.Index > config.Index {
+		config = applied
 	}
 	if config.Voters() == 0 {
 		return r.stated

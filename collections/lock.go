@@ -56,9 +56,10 @@ var (
 			return 0, machine.NotYet
 		}
 		last, _ := l.tokens.Get(tx, false)
-		l.tokens.Set(tx, false, last+1)
-		l.held.SetFor(tx, false, holder{last + 1, a.Holder.Name}, hold)
-		return last + 1, nil
+		token := max(last+1, machine.StateTx(tx).LeastToken())
+		l.tokens.Set(tx, false, token)
+		l.held.SetFor(tx, false, holder{token, a.Holder.Name}, hold)
+		return token, nil
 	})
 	renewLock = machine.Define(builtin, "lock.renew", func(tx *machine.Tx, a lockArgument) (bool, error) {
 		l := lockAt(a.Lock.table())
@@ -90,7 +91,8 @@ var (
 // ErrLost. A process that is suspended and resumed may still run f for a moment after
 // another holder took over. The token protects against that: it is higher than the token of
 // every earlier holder. Pass it to Check in transactions, and to external systems that
-// reject lower tokens.
+// reject lower tokens. After a restore or a recovery, tokens are at least the Unix time in
+// microseconds, so that they are also higher than those that the group has forgotten.
 //
 // Each Do costs a transaction to acquire the lock, one to release it, and one every 2.5 s.
 func (l *Lock) Do(ctx context.Context, h machine.Host, name string, f func(ctx context.Context, token uint64) error) error {

@@ -30,6 +30,7 @@ const (
 	AlertKeyDiffers     = "key-differs"     // a member or configured peer has another group key
 	AlertMachineDiffers = "machine-differs" // a peer runs another state machine
 	AlertVersionDiffers = "version-differs" // a peer has another version of the protocol
+	AlertBackupOld      = "backup-old"      // this node has missed a scheduled backup
 	AlertLogDiffers     = "log-differs"     // a peer holds the log of another founding
 )
 
@@ -38,6 +39,6 @@ func Alerts() []string {
 	return []string{
 		AlertStopped, AlertLogEnded, AlertLogDiffers, AlertLogDispute, AlertStateDiffers, AlertDuplicate, AlertDiskFull, AlertBlocksMissing,
 		AlertNoQuorum, AlertNoLeader, AlertKeyDiffers, AlertMachineDiffers, AlertVersionDiffers, AlertPeerLied, AlertSyncStalled, AlertMemberDown,
-		AlertDiskSlow,
+		AlertBackupOld, AlertDiskSlow,
 	}
 }

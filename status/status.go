@@ -70,6 +70,8 @@ type Status struct {
 
 	Compared *Comparison `json:"compared,omitempty"` // the last comparison of the members' states that this node made
 
+	Backups *Backups `json:"backups,omitempty"` // nil: this node writes no backups by itself
+
 	NoQuorum *NoQuorum `json:"no_quorum,omitempty"` // nil: a majority of the voters is reachable
 	// Unsettled is why no other member should be stopped yet, on a node that has joined. It stays empty
 	// once the group had its voters, and all of them were there.

@@ -74,6 +74,13 @@ groups:
         annotations:
           summary: "a peer gave {{ $labels.instance }} blocks that do not prove"
           runbook: docs/alerts.md#peer-lied
+      - alert: LogmeshBackupOld
+        expr: logmesh_group_backup_age_seconds > 2 * logmesh_group_backup_interval_seconds
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the last good backup of {{ $labels.instance }} is {{ $value | humanizeDuration }} old"
+          runbook: docs/alerts.md#backup-old
       - alert: LogmeshRestarts
         expr: changes(process_start_time_seconds[30m]) > 3 and on (job, instance) max_over_time(logmesh_node_info[30m])
         labels: {severity: warning}

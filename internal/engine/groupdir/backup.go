@@ -2,16 +2,15 @@ package groupdir
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/logmesh/logmesh/codec"
-	"github.com/logmesh/logmesh/internal/engine/ledger"
 	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
@@ -25,7 +24,7 @@ const (
 
 // Backup writes the state as it is now. about returns a description of it, which ReadBackup returns. An error
 // before that call means that nothing was written.
-func (m *Member) Backup(ctx context.Context, w io.Writer, about func(codec.Index) any) error {
+func (m *Member) Backup(ctx context.Context, w io.Writer, about func(state.Position) any) error {
 	ctx, cancel := context.WithTimeout(ctx, sealTime)
 	defer cancel()
 	for {
@@ -35,7 +34,7 @@ func (m *Member) Backup(ctx context.Context, w io.Writer, about func(codec.Index
 		}
 		origin, err := OriginOf(m.Ledger, view.At)
 		if err == nil {
-			err = export(w, about(view.At.Index), view, origin)
+			err = export(w, about(view.At), view, origin)
 			view.Close()
 			return err
 		}
@@ -52,7 +51,7 @@ func export(w io.Writer, about any, rows state.Rows, o *state.Origin) error {
 	if err != nil {
 		return err
 	}
-	out := bufio.NewWriterSize(w, 1<<20)
+	out := bufio.NewWriterSize(w, BackupBuffer)
 	if _, err := out.WriteString(backupHead); err != nil {
 		return err
 	}
@@ -62,12 +61,24 @@ func export(w io.Writer, about any, rows state.Rows, o *state.Origin) error {
 	return out.Flush()
 }
 
+// BackupBuffer is the size of a bufio.Reader from which ReadBackup takes no more than the backup.
+const BackupBuffer = 1 << 20
+
+// ErrNoBackup says that the input does not begin like a backup.
+var ErrNoBackup = errors.New("this is no backup of a logmesh group, or one of another version")
+
 // ReadBackup reads a whole backup and checks it. It stores the description in about and calls begin, and then add
 // for each page.
 func ReadBackup(r io.Reader, about any, begin func() error, add func(page []byte) error) error {
-	in := bufio.NewReaderSize(r, 1<<20)
-	if head, _ := in.Peek(len(backupHead)); string(head) != backupHead {
-		return errors.New("this is no backup of a logmesh group, or one of another version")
+	in := bufio.NewReaderSize(r, BackupBuffer)
+	head, err := in.Peek(len(backupHead))
+	switch {
+	case err != nil && !errors.Is(err, io.EOF):
+		return err
+	case len(head) == 0:
+		return fmt.Errorf("%w: it is empty", state.ErrBackup)
+	case string(head) != backupHead:
+		return ErrNoBackup
 	}
 	_, _ = in.Discard(len(backupHead)) // it was read
 	return state.Import(in, func(text []byte) error {
@@ -78,57 +89,12 @@ func ReadBackup(r io.Reader, about any, begin func() error, add func(page []byte
 	}, add)
 }
 
-// Restore makes a member from a backup, and the member the only one of its group, which has a new log. begin
-// returns the options of its ledger. The error is fs.ErrExist if their directory exists. After an error, Restore
-// deletes what it made.
-func Restore(from io.Reader, about any, begin func() (ledger.Options, error)) error {
-	var dir string // that Restore has made
-	var m *Member
-	var pages state.Incoming
-	err := ReadBackup(from, about, func() error {
-		opts, err := begin()
-		if err == nil {
-			err = os.MkdirAll(filepath.Dir(opts.Dir), 0o700)
-		}
-		if err == nil {
-			err = os.Mkdir(opts.Dir, 0o700)
-		}
-		if err != nil {
-			return err
-		}
-		dir = opts.Dir
-		if m, err = Open(opts); err == nil {
-			err = m.OpenRows(nil)
-		}
-		if err == nil {
-			pages, err = m.State.Receive(codec.Checkpoint{})
-		}
-		return err
-	}, func(page []byte) error { return pages.Add([][]byte{page}) })
-	if err == nil {
-		err = m.replace(pages)
-	}
-	if err == nil {
-		_, err = m.Recover()
-	}
-	if m != nil {
-		err = errors.Join(err, m.Close())
-	}
-	if err != nil && dir != "" {
-		err = errors.Join(err, os.RemoveAll(dir))
+// Describe stores the description of a backup in about. It needs only the first bytes, and does not check them.
+func Describe(beginning []byte, about any) error {
+	described := errors.New("described")
+	err := ReadBackup(bytes.NewReader(beginning), about, func() error { return described }, nil)
+	if errors.Is(err, described) {
+		return nil
 	}
 	return err
-}
-
-// replace replaces the rows by those of a backup.
-func (m *Member) replace(pages state.Incoming) error {
-	store, err := pages.Finish()
-	if err != nil {
-		return err
-	}
-	old, err := m.State.Replace(time.Now(), store)
-	if err != nil {
-		return err
-	}
-	return errors.Join(old.Detach(), m.settle())
 }

@@ -3,6 +3,8 @@
 //	DATA/groups/NAME        the log; see package ledger
 //	DATA/groups/NAME/state  the rows, which follow from the log; see package disk
 //
+// Files beside them tell that the member has left, that a restore is under way, and which restore has made the member.
+//
 // Open opens the log, and OpenRows then the rows, because only the log tells whether they fit it. After a
 // crash the rows are behind the log, and replay applies the entries that they lack. They are ahead of it only if
 // they come from other members or a backup, and the node stopped before the log continued them. Then OpenRows

@@ -28,6 +28,11 @@ func (m *Member) Recover() (config codec.Configuration, err error) {
 	return config, m.Ledger.Recover(salt, entries)
 }
 
+// JustRecovered reports whether the last entry of a log is that of a recovery or a restore. Its node has not led since.
+func JustRecovered(config codec.Configuration, last codec.Index) bool {
+	return len(config.Before) > 0 && config.Before[len(config.Before)-1].Index == last
+}
+
 // PlanRecovery returns what Recover would go on from in a directory that no node uses. It reads the whole log,
 // because after a recovery nobody else has it. It changes nothing.
 func PlanRecovery(dir string) (st ledger.Stats, end ledger.End, err error) {
@@ -84,8 +89,12 @@ func Verify(dir string, report func(*ledger.DamageError)) error {
 }
 
 // CheckFormat returns a *database.FormatError if another version of the program wrote the log or the rows in a
-// group's directory, and this one cannot read them. It changes and locks nothing, so a node may start meanwhile.
+// group's directory, and this one cannot read them. It returns an *UnfinishedError if a restore has not ended there.
+// It changes and locks nothing, so a node may start meanwhile.
 func CheckFormat(dir string) error {
+	if isUnfinished(dir) {
+		return &UnfinishedError{Dir: dir}
+	}
 	if err := ledger.CheckFormat(vfs.Default, dir); err != nil {
 		return err
 	}

@@ -55,6 +55,15 @@ func Begin(b Backend, readOnly bool, reads *Reads) (*Tx, *View, error) {
 // Local returns the machines of this node. It is nil for a procedure on the leader.
 func (t *Tx) Local() *Machines { return t.local }
 
+// LeastToken returns a number above all that a counter of the group may have reached in writes that were lost, or 0 if
+// no writes were lost. It is the time in microseconds, which no counter outruns.
+func (t *Tx) LeastToken() uint64 {
+	if t.state == nil || t.state.Recovered == nil || !t.state.Recovered() {
+		return 0
+	}
+	return uint64(max(t.Now.UnixMicro(), 0))
+}
+
 // KeysAfter returns the keys from <= key < to that entries after an index have written, in order. Some may have been written
 // after the transaction began. It returns false if the node does not remember all such entries, or one has cleared a part
 // of the range. It returns the lowest keys if there are more than limit. It works only for transactions of a Backend.

@@ -202,7 +202,7 @@ func (b *Batch) request(j *job) bool {
 	}
 	tx := NewTx(b.ahead.over(b.view), nil, false)
 	tx.Index, tx.Now, tx.hints, tx.schemas = b.view.At.Index, time.Unix(0, b.now).UTC(), b.hints, b.schemas.rows
-	tx.lines, tx.caller, tx.Exact = b.lines, j.from, true
+	tx.lines, tx.caller, tx.Exact, tx.state = b.lines, j.from, true, b.state
 	b.tx = tx
 	b.mu.Unlock()
 	result, answer := func() (Result, []byte) {

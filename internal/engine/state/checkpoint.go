@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -18,8 +19,8 @@ type Origin struct {
 	Entries []codec.Entry // behind Base, up to At
 }
 
-// page returns the first page of a checkpoint: two rows that a store with the checkpoint then has.
-func (o *Origin) page() ([]byte, error) {
+// Page returns the first page of a checkpoint: two rows that a store with the checkpoint then has.
+func (o *Origin) Page() ([]byte, error) {
 	b, err := codec.EncodeBase(o.Base)
 	if err != nil {
 		return nil, err
@@ -31,6 +32,45 @@ func (o *Origin) page() ([]byte, error) {
 	}
 	page := appendRow(nil, string([]byte{appliedKey}), o.At.append(nil))
 	return appendRow(page, string([]byte{originKey}), b), nil
+}
+
+// OriginIn is the reverse of Origin.Page.
+func OriginIn(page []byte) (o *Origin, err error) {
+	var at Position
+	err = EachRow(page, func(key, value []byte) (err error) {
+		switch string(key) {
+		case string([]byte{appliedKey}):
+			return at.parse(value)
+		case string([]byte{originKey}):
+			o, err = parseOrigin(at, value)
+			return err
+		}
+		return errEncoding
+	})
+	if err == nil && o == nil {
+		err = errEncoding
+	}
+	return o, err
+}
+
+// EditPage passes the data of each table's row in a page to edit, if its key begins with prefix. It returns a page
+// with the results.
+func EditPage(page []byte, prefix string, edit func(key string, data []byte) []byte) ([]byte, error) {
+	if !bytes.Contains(page, []byte(prefix)) {
+		return page, nil
+	}
+	out := make([]byte, 0, len(page))
+	err := Protect(func() error {
+		return EachRow(page, func(key, value []byte) error {
+			if bytes.HasPrefix(key, []byte(prefix)) {
+				expires, data := parseValue(value)
+				value = appendValue(nil, expires, edit(string(key), data))
+			}
+			out = appendRow(out, string(key), value)
+			return nil
+		})
+	})
+	return out, err
 }
 
 func parseOrigin(at Position, data []byte) (*Origin, error) {
@@ -116,7 +156,7 @@ func NewCheckpoint(rows Copy, o *Origin, stopped func() bool) (*Checkpoint, erro
 // eachPage calls do for each page and its first key, which is empty for the first page. do may keep only that
 // page.
 func eachPage(rows Rows, o *Origin, do func(start string, page []byte) error) error {
-	origin, err := o.page()
+	origin, err := o.Page()
 	if err == nil {
 		err = do("", origin)
 	}

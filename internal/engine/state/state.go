@@ -21,6 +21,9 @@ type State struct {
 	// Reports selects the sessions whose requests have outcomes; nil: all. Every opening of a session has one. Set it
 	// before the first entry is applied.
 	Reports func(codec.SessionID) bool
+	// Recovered reports whether the group was restored or recovered, so that it may have lost writes; nil: it was not. Set
+	// it before the first transaction. Any goroutine may call it.
+	Recovered func() bool
 
 	store Store
 

@@ -45,7 +45,7 @@ type Tx struct {
 	lines  *lines       // nil: the transaction does not run on the leader
 	caller codec.PeerID // the node that has called the procedure
 	local  *Machines    // of this node; nil: the transaction runs on the leader
-	state  *State       // as local
+	state  *State       // nil: the transaction is the group's own
 }
 
 // MaxWrites limits the writes of a transaction, in bytes: 1 MiB, and some room for a key.

@@ -1,6 +1,7 @@
 package alerts
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -19,6 +20,7 @@ const (
 	memberDownHold = 3 * time.Second  // starts and short interruptions are no problem
 	stalledHold    = 2 * time.Second  // a process that was suspended looks stalled for a moment
 	stalledAfter   = 30 * time.Second // without a stored block
+	noBackupHold   = time.Minute      // a new node catches up first
 	slowDiskShown  = time.Minute      // after a slow sync
 	lieShown       = 10 * time.Minute // after the catch-up in which a peer lied
 	refusalShown   = 10 * time.Minute // a peer that is still there is asked again sooner
@@ -98,6 +100,22 @@ func stateProblems(c *status.Comparison) (out []problem) {
 		out = append(out, problem{id: status.AlertStateDiffers, about: string(d.Peer), since: c.Time, text: fmt.Sprintf(text, d.Peer, c.Index, d.Table, d.Key)})
 	}
 	return out
+}
+
+// backupProblems returns the problem of a node that has missed a scheduled backup. b may be nil.
+func backupProblems(b *status.Backups) []problem {
+	if b == nil {
+		return nil
+	}
+	why := cmp.Or(b.Error, "this node is about to write one")
+	switch {
+	case b.Last != "" && b.Age >= 2*b.Every:
+		text := fmt.Sprintf("the last good backup in %s is %v old, and one is due every %v: %s", b.Dir, b.Age.Round(time.Second), b.Every, why)
+		return []problem{{id: status.AlertBackupOld, text: text}}
+	case b.Last == "" && b.Error != "":
+		return []problem{{id: status.AlertBackupOld, hold: min(b.Every, noBackupHold), text: fmt.Sprintf("%s has no backup of this group: %s", b.Dir, why)}}
+	}
+	return nil
 }
 
 // memberDown returns the reason why a member is not connected, and a remedy that works now.
@@ -199,7 +217,7 @@ func mismatchProblem(r p2p.Refusal, e *p2p.RefusedError) problem {
 	case "version":
 		a.id, a.text = status.AlertVersionDiffers, "upgrade the older one"
 	default:
-		a.id, a.text = status.AlertLogDiffers, "two groups were founded under one name; keep both directories, and compare the log ids of all members before you change anything"
+		a.id, a.text = status.AlertLogDiffers, "two groups were founded or restored under one name; keep both directories, and compare the log ids of all members before you change anything"
 	}
 	a.text = fmt.Sprintf("%v: %s", r.Err, a.text)
 	return a

@@ -155,6 +155,9 @@ func newDocBench() *docBench {
 		Store: store, Tables: &gatedHost{tables, &b.gate}, Members: &b.members, Access: &b.access, Status: func() logmesh.Status { return b.status }, SetServeRate: func(int64) {},
 		Syncs: func(int) []logmesh.SyncStatus { return []logmesh.SyncStatus{full[logmesh.SyncStatus]()} },
 		Peers: func() []logmesh.PeerStatus { return []logmesh.PeerStatus{full[logmesh.PeerStatus]()} },
+		BackupConfirmed: func(context.Context, io.Writer) (logmesh.Backup, error) {
+			return logmesh.Backup{}, b.gate.err
+		},
 		Backup: func(_ context.Context, w io.Writer) (logmesh.Backup, error) {
 			if b.gate.err != nil {
 				return logmesh.Backup{}, b.gate.err
@@ -330,21 +333,22 @@ func visits() map[string][]visit {
 		"get /v1/support":            {{"GET", "/v1/support", "", nil, nil, 200}},
 		"get /v1/sync":               {{"GET", "/v1/sync", "", nil, nil, 200}, {"GET", "/v1/sync?cells=1", "", nil, nil, 400}},
 		"get /v1/live":               {{"GET", "/v1/live", "", nil, nil, 200}, {"GET", "/v1/live?every=1ns", "", nil, nil, 400}},
-		"get /v1/backup":             append(failures("GET", "/v1/backup", ""), visit{"GET", "/v1/backup", "", nil, nil, 200}),
-		"get /v1/events":             {{"GET", "/v1/events", "", nil, nil, 200}, {"GET", "/v1/events?after=x", "", nil, nil, 400}},
-		"get /v1/mesh":               {{"GET", "/v1/mesh", "", nil, nil, 200}},
-		"get /v1/mesh/tail":          {{"GET", "/v1/mesh/tail?stream=s", "", nil, nil, 200}, {"GET", "/v1/mesh/tail", "", nil, nil, 400}},
-		"post /v1/mesh/call":         {{"POST", "/v1/mesh/call", `{"function":"f"}`, nil, nil, 200}, {"POST", "/v1/mesh/call", "{", nil, nil, 400}},
-		"get /v1/members":            {{"GET", "/v1/members", "", nil, nil, 200}, {"GET", "/v1/members?timeout=x", "", nil, nil, 400}},
-		"post /v1/members/remove":    change("/v1/members/remove", id),
-		"post /v1/members/promote":   change("/v1/members/promote", id),
-		"post /v1/members/transfer":  change("/v1/members/transfer", id),
-		"post /v1/members/target":    change("/v1/members/target", `{"voters":3}`),
-		"post /v1/tune":              {{"POST", "/v1/tune", `{"serve_rate":1}`, nil, nil, 200}, {"POST", "/v1/tune", `{}`, nil, nil, 400}},
-		"get /v1/kv":                 {{"GET", "/v1/kv", "", nil, nil, 200}, {"GET", "/v1/kv?limit=x", "", nil, nil, 400}},
-		"get /v1/kv/{key}":           {{"GET", "/v1/kv/k", "", nil, nil, 200}, {"GET", "/v1/kv/k?read=x", "", nil, nil, 400}},
-		"put /v1/kv/{key}":           {{"PUT", "/v1/kv/p", "v", nil, nil, 200}, {"PUT", "/v1/kv/%ff", "v", nil, nil, 400}},
-		"delete /v1/kv/{key}":        {{"DELETE", "/v1/kv/p", "", nil, nil, 200}, {"DELETE", "/v1/kv/", "", nil, nil, 400}},
+		"get /v1/backup": append(failures("GET", "/v1/backup", ""), visit{"GET", "/v1/backup", "", nil, nil, 200},
+			visit{"GET", "/v1/backup?confirm=true", "", nil, &logmesh.RefusedError{Reason: "never caught up"}, 409}, visit{"GET", "/v1/backup?confirm=1", "", nil, nil, 400}, visit{"GET", "/v1/backup?confirmed=true", "", nil, nil, 400}),
+		"get /v1/events":            {{"GET", "/v1/events", "", nil, nil, 200}, {"GET", "/v1/events?after=x", "", nil, nil, 400}},
+		"get /v1/mesh":              {{"GET", "/v1/mesh", "", nil, nil, 200}},
+		"get /v1/mesh/tail":         {{"GET", "/v1/mesh/tail?stream=s", "", nil, nil, 200}, {"GET", "/v1/mesh/tail", "", nil, nil, 400}},
+		"post /v1/mesh/call":        {{"POST", "/v1/mesh/call", `{"function":"f"}`, nil, nil, 200}, {"POST", "/v1/mesh/call", "{", nil, nil, 400}},
+		"get /v1/members":           {{"GET", "/v1/members", "", nil, nil, 200}, {"GET", "/v1/members?timeout=x", "", nil, nil, 400}},
+		"post /v1/members/remove":   change("/v1/members/remove", id),
+		"post /v1/members/promote":  change("/v1/members/promote", id),
+		"post /v1/members/transfer": change("/v1/members/transfer", id),
+		"post /v1/members/target":   change("/v1/members/target", `{"voters":3}`),
+		"post /v1/tune":             {{"POST", "/v1/tune", `{"serve_rate":1}`, nil, nil, 200}, {"POST", "/v1/tune", `{}`, nil, nil, 400}},
+		"get /v1/kv":                {{"GET", "/v1/kv", "", nil, nil, 200}, {"GET", "/v1/kv?limit=x", "", nil, nil, 400}},
+		"get /v1/kv/{key}":          {{"GET", "/v1/kv/k", "", nil, nil, 200}, {"GET", "/v1/kv/k?read=x", "", nil, nil, 400}},
+		"put /v1/kv/{key}":          {{"PUT", "/v1/kv/p", "v", nil, nil, 200}, {"PUT", "/v1/kv/%ff", "v", nil, nil, 400}},
+		"delete /v1/kv/{key}":       {{"DELETE", "/v1/kv/p", "", nil, nil, 200}, {"DELETE", "/v1/kv/", "", nil, nil, 400}},
 	}
 	out["get /v1/access"] = append(failures("GET", "/v1/access", ""), visit{"GET", "/v1/access", "", nil, nil, 200}, visit{"GET", "/v1/access?timeout=x", "", nil, nil, 400})
 	out["get /v1/access/keys"] = []visit{{"GET", "/v1/access/keys", "", nil, nil, 200}, {"GET", "/v1/access/keys?timeout=x", "", nil, nil, 400}}

@@ -26,40 +26,41 @@ import (
 
 // Node has the parts of a node that the server needs.
 type Node struct {
-	Store        Store
-	Tables       machine.Host                // reads the tables
-	Network      mesh.Host                   // reaches all nodes
-	Group        mesh.Host                   // reaches the members
-	Services     func() []status.MeshService // nil: none
-	Status       func() logmesh.Status
-	Syncs        func(cells int) []logmesh.SyncStatus // the running session comes first
-	Peers        func() []logmesh.PeerStatus
-	Events       Events
-	Log          func() []byte // the newest log records as lines of JSON; nil: not stored
-	Members      Membership
-	Access       AccessControl           // nil: there are no tokens of the group
-	SetServeRate func(bytesPerSec int64) // 0: no limit
-	Verify       func(context.Context) (logmesh.Comparison, error)
-	Backup       func(context.Context, io.Writer) (logmesh.Backup, error)
-	Certificate  *Certificate // with which Serve speaks TLS and HTTP/2; nil: plain HTTP/1.1
-	Token        string       // required in requests; empty: none
-	AskToken     bool         // a token is required, also if Token is empty
-	Hosts        []string     // names of proxies, which a Host header may have
-	Origins      []string     // of web pages that may use the API, as in https://ops.example
-	Prefix       string       // of all paths behind a proxy that does not remove it, as in /logmesh; empty: none
-	Instance     string       // secret of this run of the node; see guard.go
-	Profiles     bool         // enables GET /debug/pprof/…
-	Boot         string       // identifies this start of the group
-	Metrics      http.Handler // serves GET /metrics; nil: none
-	Observe      Observe      // called after every request; may be nil
-	Web          http.Handler // serves GET / and /assets/…; nil: none
-	Logger       *slog.Logger // nil: silent
+	Store           Store
+	Tables          machine.Host                // reads the tables
+	Network         mesh.Host                   // reaches all nodes
+	Group           mesh.Host                   // reaches the members
+	Services        func() []status.MeshService // nil: none
+	Status          func() logmesh.Status
+	Syncs           func(cells int) []logmesh.SyncStatus // the running session comes first
+	Peers           func() []logmesh.PeerStatus
+	Events          Events
+	Log             func() []byte // the newest log records as lines of JSON; nil: not stored
+	Members         Membership
+	Access          AccessControl           // nil: there are no tokens of the group
+	SetServeRate    func(bytesPerSec int64) // 0: no limit
+	Verify          func(context.Context) (logmesh.Comparison, error)
+	Backup          func(context.Context, io.Writer) (logmesh.Backup, error)
+	Certificate     *Certificate // with which Serve speaks TLS and HTTP/2; nil: plain HTTP/1.1
+	BackupConfirmed func(context.Context, io.Writer) (logmesh.Backup, error)
+	Token           string       // required in requests; empty: none
+	AskToken        bool         // a token is required, also if Token is empty
+	Hosts           []string     // names of proxies, which a Host header may have
+	Origins         []string     // of web pages that may use the API, as in https://ops.example
+	Prefix          string       // of all paths behind a proxy that does not remove it, as in /logmesh; empty: none
+	Instance        string       // secret of this run of the node; see guard.go
+	Profiles        bool         // enables GET /debug/pprof/…
+	Boot            string       // identifies this start of the group
+	Metrics         http.Handler // serves GET /metrics; nil: none
+	Observe         Observe      // called after every request; may be nil
+	Web             http.Handler // serves GET / and /assets/…; nil: none
+	Logger          *slog.Logger // nil: silent
 }
 
 // Of returns the parts of a node that belong to a group.
 func Of(g *logmesh.Group) Node {
 	return Node{
-		Store: NewStore(g), Tables: g, Network: g.Node(), Group: g, Services: g.Node().Services, Members: g, Access: g, SetServeRate: g.SetServeRate, Backup: g.Backup, Verify: g.Verify,
+		Store: NewStore(g), Tables: g, Network: g.Node(), Group: g, Services: g.Node().Services, Members: g, Access: g, SetServeRate: g.SetServeRate, Backup: g.Backup, BackupConfirmed: g.BackupConfirmed, Verify: g.Verify,
 		Status: g.Status, Syncs: g.Syncs, Peers: g.Peers, Events: g, Boot: g.Boot(),
 	}
 }

@@ -59,6 +59,11 @@ func (a *app) plan(f runFlags) (p plan, err error) {
 	if p.group.Voters != 0 && !p.group.Found {
 		err = errors.Join(err, usagef("%v is for --found: a group's founding decides it", t.Lookup("voters").Origin))
 	}
+	for _, name := range []string{"backup-every", "backup-keep"} {
+		if origin := t.Lookup(name).Origin; origin.Source != config.FromDefault && p.group.Backups.Dir == "" {
+			err = errors.Join(err, usagef("%v is for --backup-dir, which is missing", origin))
+		}
+	}
 	err = errors.Join(err, p.checkNames(t), p.loadMembership(t.Lookup("role").Origin.Source != config.FromDefault))
 	if t.Lookup("listen").Origin.Source == config.FromLastStart {
 		p.lastPorts = samePlaces(f.node.Listen, datadir.Listened(p.node.Data))

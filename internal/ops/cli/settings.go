@@ -113,6 +113,21 @@ func (a *app) settings() config.Table {
 			Remember: &config.Memory{Loss: "the node keeps the default amount of the log", Lasting: keepAll},
 		},
 		{
+			Name: "backup-dir", Scope: forRun, Value: &f.member.Backups.Dir, Path: config.Directory,
+			Help:     "`directory` into which the node writes confirmed backups by itself",
+			Remember: &config.Memory{Loss: "the node writes no backups"},
+		},
+		{
+			Name: "backup-every", Scope: forRun, Value: &span{at: (*api.Span)(&f.member.Backups.Every)},
+			Help:     "time between two backups in --backup-dir, for example 6h or 1d (default 1h)",
+			Remember: &config.Memory{Loss: "scheduled backups come each hour"},
+		},
+		{
+			Name: "backup-keep", Scope: forRun, Value: &f.member.Backups.Keep, Check: config.Between(1, 1_000_000),
+			Help:     "number of backups that stay in --backup-dir (default 24)",
+			Remember: &config.Memory{Loss: "all but 24 scheduled backups are deleted"},
+		},
+		{
 			Name: "http", Scope: forRun, Value: &f.http, Path: config.Socket, Check: checkAPI,
 			Help:     "`address` of the local API, host:port or unix:PATH; port 0: any free port. At an address that other machines reach, each request needs a token: see `logmesh token new`",
 			Remember: &config.Memory{Loss: "clients do not reach the API there"},

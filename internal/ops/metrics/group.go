@@ -26,6 +26,12 @@ var groupMetrics = []metric[Group]{
 	}, "group"),
 	gaugeOf("group_voters_wanted", "Wanted number of voters.", func(g Group) any { return g.Target }, "group"),
 	gaugeOf("group_bonds", "Peers that proved the group key and are connected now.", func(g Group) any { return len(g.Bonds) }, "group"),
+	gaugeOf("group_backup_age_seconds", "Age of the last good scheduled backup, or the time since the start if there is none. Absent without --backup-dir.", func(g Group) any {
+		return g.backups(func(b *status.Backups) any { return b.Age })
+	}, "group"),
+	gaugeOf("group_backup_interval_seconds", "Time between two scheduled backups.", func(g Group) any {
+		return g.backups(func(b *status.Backups) any { return b.Every })
+	}, "group"),
 	gaugeOf("replay_applied_index", "Index of the last entry that the machine has applied.", func(g Group) any { return g.Applied }, "group"),
 	gaugeOf("replay_target_index", "Index up to which the machine may apply.", func(g Group) any { return g.Counts.ReplayTarget }, "group"),
 	gaugeOf("replay_pending_bytes", "Entries in memory on their way to the machine.", func(g Group) any { return g.Counts.ReplayBytes }, "group"),
@@ -66,6 +72,14 @@ var groupMetrics = []metric[Group]{
 	gaugeOf("provider_open_leases", "Open leases.", func(g Group) any { return g.Counts.Served.Leases }, "group"),
 	gaugeOf("provider_unsent_bytes", "Bytes that wait in streams.", func(g Group) any { return g.Counts.Served.Unsent }, "group"),
 	gaugeOf("provider_limit_bytes_per_second", "Limit of the sent bytes, from --serve-rate; 0: no limit.", func(g Group) any { return g.ServeRate }, "group"),
+}
+
+// backups returns a value of the scheduled backups, or nil if there are none.
+func (g Group) backups(value func(*status.Backups) any) any {
+	if g.Backups == nil {
+		return nil
+	}
+	return value(g.Backups)
 }
 
 // valueOrNil returns nil for a negative value, which means that it is unknown.

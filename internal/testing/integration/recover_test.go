@@ -265,7 +265,7 @@ func TestDivergenceLeavesTheDirectory(t *testing.T) {
 }
 
 // Two directories of one group that are both recovered are two groups, which
-// refuse each other.
+// refuse each other. One that has the other among its peers does not lead.
 func TestTwoRecoveriesDoNotMix(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -277,10 +277,23 @@ func TestTwoRecoveriesDoNotMix(t *testing.T) {
 	a, b := c.recover(0), c.recover(1)
 	require.NotEqual(t, a.NewLog, b.NewLog)
 	require.Equal(t, a.Log, b.Log)
+	c.lose(1, 2)
 	c.start(0)
-	c.start(1)
 	c.wait(0, "a leads", logmesh.Online)
+	c.start(1)
+	held := c.wait(1, "b is told", func(s logmesh.Status) bool { return s.Open || strings.Contains(s.Detail, "Keep one node") })
+	require.False(t, held.Open)
+	c.stop(1)
+	first := c.addrs[0]
+	c.addrs[0] = ""
+	c.start(1)
+	c.addrs[0] = first
 	c.wait(1, "b leads", logmesh.Online)
+	c.stop(1)
+	c.start(1)
+	c.wait(1, "b is refused", func(s logmesh.Status) bool {
+		return logmesh.Online(s) && strings.Contains(texts(s.Alerts), "the log differs")
+	})
 	c.put(0, "who", "a")
 	c.put(1, "who", "b")
 	require.Equal(t, "a", c.get(0, "who"))

@@ -88,6 +88,8 @@ func TestBackup(t *testing.T) {
 	read, err := logmesh.ReadBackup(bytes.NewReader(file.Bytes()))
 	require.NoError(t, err)
 	require.Equal(t, made, read)
+	require.False(t, made.Confirmed)
+	require.WithinDuration(t, made.Time, made.LastWrite, time.Hour)
 	c.stop(1)
 
 	for _, damage := range []int{10, 100, 5000, file.Len() / 2, file.Len() - 1} {
@@ -105,8 +107,6 @@ func TestBackup(t *testing.T) {
 	require.Error(t, err)
 	_, err = logmesh.Restore(cfg, bytes.NewReader(file.Bytes()))
 	require.NoError(t, err)
-	_, err = logmesh.Restore(cfg, bytes.NewReader(file.Bytes()))
-	require.ErrorContains(t, err, "already")
 
 	anew := startCluster(&cluster{t: t, log: c.log, dir: dir, key: c.key}, 2)
 	require.Equal(t, "x", anew.get(1, "last"))
@@ -115,6 +115,10 @@ func TestBackup(t *testing.T) {
 	require.Eventually(t, func() bool { // otherwise they would not find each other after a stop of all
 		return !slices.ContainsFunc(anew.group[1].Status().Members, func(m logmesh.MemberStatus) bool { return len(m.Addrs) == 0 })
 	}, longtest.Patience, 50*time.Millisecond)
+
+	anew.stop(0)
+	_, err = logmesh.Restore(cfg, bytes.NewReader(file.Bytes()))
+	require.ErrorContains(t, err, "already")
 }
 
 // A row of one member changes on its disk. Verify names it. The member then gets the state of the others.
