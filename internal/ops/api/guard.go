@@ -54,7 +54,7 @@ func (g guard) check(r *http.Request) *Error {
 			return fail(CodeForbidden, "open it from the address bar", "the request comes from a web page that is not this node's")
 		}
 	}
-	if r.Method == http.MethodPost {
+	if r.Method == http.MethodPost && slices.Contains(routes[routeOf(r)].methods, r.Method) { // other routes refuse the method
 		if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/json" {
 			return fail(CodeForbidden, "with curl: --json '{}' instead of -X POST or -d", "a POST needs the header Content-Type: application/json, which no form of a web page can send")
 		}

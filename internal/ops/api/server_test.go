@@ -244,6 +244,7 @@ func TestForeignPages(t *testing.T) {
 		{"POST", "/v1/leave", []string{"Content-Type", "multipart/form-data; boundary=x"}, refused},
 		{"POST", "/v1/leave", []string{"Content-Type", "text/plain; application/json"}, refused},
 		{"POST", "/v1/tune", []string{"Content-Type", "text/plain"}, refused},
+		{"POST", "/v1/kv/k", []string{"Content-Type", form}, 405}, // curl -d VALUE
 		{"POST", "/v1/members/target", []string{"Content-Type", form}, refused},
 		{"PUT", "/v1/kv/k", []string{"Origin", "http://localhost:3000"}, refused},
 		{"DELETE", "/v1/kv/k", []string{"Sec-Fetch-Site", "same-site"}, refused},
