@@ -23,8 +23,10 @@
 // each Go type is written in JSON. Rows need a description of their types, which programs store with their first write.
 // Arguments and results need a node that runs the program. Otherwise the answer is 422.
 //
-// POST /v1/call and /v1/transaction can be repeated through any node if they have the header Idempotency-Key: a row with
-// the answer is written in the same transaction, and kept for an hour.
+// A request is carried out as it is written, or refused: request.go checks its parameters and headers, and decode.go its body.
+//
+// Writes of keys and calls of procedures can be repeated through any node if they have the header Idempotency-Key: a row
+// with the answer is written in the same transaction, and kept for an hour.
 //
 // All watchers of a range share one feed, which reads and encodes each change once. A watcher keeps only an index. So a
 // slow one costs no memory: it reads what it has missed from the state. If the node does not remember which rows have
@@ -36,7 +38,7 @@
 // Up to 2,048 clients can be connected, and fewer if the process has few files or little memory. If more
 // connect, the one that has delayed the node for longest is disconnected. It may be idle,
 // or slow to send a request or to read an answer. A body must arrive within 10 s
-// for each 64 KiB.
+// for each 64 KiB. Large bodies and answers share a limited room: see room.go.
 //
 // A web page in a browser on this machine must not reach the node: see guard. The settings
 // allow pages of other origins, names of proxies and a prefix of all paths.

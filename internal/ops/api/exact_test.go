@@ -309,3 +309,35 @@ func TestOddRows(t *testing.T) {
 		}
 	})
 }
+
+// deadlineWriter records the deadline for the body of its request.
+type deadlineWriter struct {
+	*httptest.ResponseRecorder
+	deadline time.Time
+}
+
+func (w *deadlineWriter) SetReadDeadline(t time.Time) error {
+	w.deadline = t
+	return nil
+}
+
+// A large body waits for room. It has no deadline meanwhile, because HTTP/2 could not extend one that has passed.
+func TestRoomForBodies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var store apitest.Store
+		begun, let := make(chan struct{}, 2), make(chan struct{})
+		store.Before(func(context.Context, string, string) error { begun <- struct{}{}; <-let; return nil })
+		s := api.NewServer(api.Node{Store: &store}, "127.0.0.1:1")
+		s.LimitRoom(api.MaxValue)
+		writers := []*deadlineWriter{{ResponseRecorder: httptest.NewRecorder()}, {ResponseRecorder: httptest.NewRecorder()}}
+		for _, w := range writers {
+			go s.ServeHTTP(w, requestOf(t.Context(), "PUT /v1/kv/k "+strings.Repeat("v", api.MaxValue)))
+			synctest.Wait()
+		}
+		first, deadline := len(begun), writers[1].deadline
+		close(let)
+		synctest.Wait()
+		require.Equal(t, []int{1, 2}, []int{first, len(begun)})
+		require.Zero(t, deadline)
+	})
+}
