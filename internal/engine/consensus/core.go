@@ -44,6 +44,7 @@ type Core struct {
 	pace      []codec.Index  // commit index at each tick in the last machineLag, oldest first
 	behind    codec.Index    // entries that our own machine lacks up to the commit index
 	spent     bool           // no room for commands on our own disk
+	allowed   int64          // bytes of commands that it stores nevertheless; see Allow
 	suspended bool           // another process may run as this member
 	replaced  []codec.PeerID // see Replaced
 	// seenAt has the tick of each member's last Progress. Unlike leadership, it lasts when the leader changes.
@@ -234,7 +235,12 @@ func (c *Core) receive(from codec.RaftID, m *raftpb.Message) error {
 		}
 	case raftpb.MsgApp:
 		if c.spent && c.needsRoom(m) {
-			return nil // drop it: the leader sends it again
+			if c.allowed <= 0 {
+				return nil // drop it: the leader sends it again
+			}
+			for _, e := range m.GetEntries() {
+				c.allowed -= int64(len(e.GetData()))
+			}
 		}
 	}
 	switch err := c.rn.Step(m); {
@@ -301,7 +307,10 @@ func (c *Core) Suspend(suspended bool) { c.suspended = suspended }
 // appends with commands, so that it never acknowledges entries that it cannot
 // store. Votes, no-ops and changes of the membership are small, and continue. So
 // the group keeps a leader that answers reads.
-func (c *Core) DiskSpent(spent bool) { c.spent = spent }
+func (c *Core) DiskSpent(spent bool) { c.spent, c.allowed = spent, 0 }
+
+// Allow lets a member with a spent disk store about this many bytes of commands, until the next call of DiskSpent.
+func (c *Core) Allow(bytes int64) { c.allowed = bytes }
 
 // needsRoom reports whether an append has new commands, or follows entries that are
 // not here. An answer to the latter would make the leader send those entries again

@@ -18,10 +18,11 @@ const (
 )
 
 // Compactions is the pebble.CompactionScheduler of one open database. It lets Pebble compact as much as it wants, but
-// not while the node catches up. Unlike Pebble's own scheduler, it does not wake an idle process. The zero value is
-// ready for use.
+// not while the node catches up. Unlike Pebble's own scheduler, it does not wake an idle process. It is a part of
+// a Reclaimer.
 type Compactions struct {
-	db pebble.DBForCompaction
+	db     pebble.DBForCompaction
+	begins func() // called when a compaction begins
 
 	asking sync.Mutex // held while it asks the database
 	mu     sync.Mutex
@@ -99,8 +100,8 @@ func (s *Compactions) Done() {
 // UpdateGetAllowedWithoutPermission does nothing: a compaction that waits is tried again anyway.
 func (*Compactions) UpdateGetAllowedWithoutPermission() {}
 
-// Started does nothing.
-func (*Compactions) Started() {}
+// Started says that a compaction begins.
+func (s *Compactions) Started() { s.begins() }
 
 // MeasureCPU does nothing.
 func (*Compactions) MeasureCPU(pebble.CompactionGoroutineKind) {}

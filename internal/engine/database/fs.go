@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
+	"path"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -36,6 +38,15 @@ func NewFS(fs vfs.FS, log *slog.Logger) *FS { return &FS{FS: fs, log: log} }
 // Unwrap returns the file system below.
 func (f *FS) Unwrap() vfs.FS { return f.FS }
 
+// Free returns how many bytes this user may still write in a directory, or math.MaxInt64 if the file system does not tell.
+func (f *FS) Free(dir string) int64 {
+	usage, err := f.GetDiskUsage(dir)
+	if err != nil {
+		return math.MaxInt64
+	}
+	return int64(min(usage.AvailBytes, math.MaxInt64))
+}
+
 // retryEvery is the interval between attempts to open a file.
 const retryEvery = 50 * time.Millisecond
 
@@ -64,7 +75,11 @@ func (f *FS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 
 // Open opens a file for reading.
 func (f *FS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
-	return f.retry(func() (vfs.File, error) { return f.FS.Open(name, opts...) })
+	file, err := f.retry(func() (vfs.File, error) { return f.FS.Open(name, opts...) })
+	if err == nil && path.Ext(name) == ".sst" {
+		file = checkedTable{file}
+	}
+	return file, err
 }
 
 // OpenReadWrite opens or makes a file.

@@ -34,8 +34,8 @@ func (f *failures) pauseFor(name string) time.Duration {
 	return time.Until(f.until)
 }
 
-// Listen makes the pauses of a file system, and logs when background work begins to fail, and when it works again.
-func (f *FS) Listen(to *pebble.EventListener) {
+// listen makes the pauses of a file system, and logs when background work begins to fail, and when it works again.
+func (f *FS) listen(to *pebble.EventListener) {
 	to.FlushEnd = func(info pebble.FlushInfo) { f.ended("flush", info.Err) }
 	to.CompactionEnd = func(info pebble.CompactionInfo) { f.ended("compaction", info.Err) }
 	to.BackgroundError = func(error) {} // the functions above get the same errors

@@ -123,7 +123,13 @@ func (l *Ledger) Prune(keep uint64, floor codec.Index) (blocks uint64, err error
 			}
 		}
 		l.cache.drop(0)
+		l.store.deletedBlocks(to)
 	})
+}
+
+// deletedBlocks notes that the blocks below a number are gone.
+func (s *store) deletedBlocks(below uint64) {
+	s.reclaimer.Note(single(prefixBlock), numbered(prefixBlock, below), true)
 }
 
 // Rebase makes the log begin behind a base, with entries that follow it and are committed. A member does
@@ -176,6 +182,7 @@ func (l *Ledger) Rebase(base codec.Base, entries []codec.Entry) error {
 	b.view(&next)
 	return l.write(b, true, func(s *state) {
 		l.forget(0)
+		l.store.deletedBlocks(base.Blocks)
 		s.raft, s.synced, s.logID = next, synced, id
 	})
 }
@@ -235,6 +242,7 @@ func (l *Ledger) Skip(floor codec.Index) (done bool, err error) {
 	if err := l.commitGaps(b, gaps{open: true}); err != nil {
 		return false, err
 	}
+	l.store.deletedBlocks(to)
 	return true, l.complete(gaps{open: true})
 }
 

@@ -196,9 +196,10 @@ func (f *frozenFile) WriteAt(p []byte, off int64) (int, error) {
 }
 
 // Preallocate ignores failures, because many file systems cannot reserve space. A full disk fails the next
-// write, too.
+// write, too. It reserves nothing on a disk that is nearly full: the tables need the room.
 func (f *frozenFile) Preallocate(offset, length int64) error {
-	if f.fs.w.failure() == nil {
+	usage, err := f.fs.GetDiskUsage(f.fs.PathDir(f.name))
+	if f.fs.w.failure() == nil && (err != nil || usage.AvailBytes > uint64(length)+DefaultReserve) {
 		_ = f.File.Preallocate(offset, length)
 	}
 	return nil

@@ -174,6 +174,8 @@ func Open(opts Options) (*Ledger, error) {
 		return nil, errors.Join(database.Explain(s.disk, s.dir, err), s.abandon())
 	}
 	s.disk.Waits.Store(true)
+	s.reclaimer.Start(s.db)
+	l.space.grace = s.disk.Free(s.root) < opts.Reserve/2
 	return l, nil
 }
 

@@ -108,6 +108,9 @@ func (l *Ledger) compare(number uint64, leaf codec.Hash, entries []codec.Entry) 
 // from the database, which then sorts all deleted ranges in its memory again.
 const horizonSteps = 16
 
+// fullHorizon limits HorizonBlocks while the disk is full, because Prune deletes no block that Raft sees.
+const fullHorizon = 16
+
 // MoveHorizon hides old blocks from Raft, which then sees its newest HorizonBlocks sealed
 // blocks, up to a sixteenth more, and the tail. It hides no index at or above floor
 // (0: no such limit), and none above raft-applied. The blocks stay on disk. The
@@ -120,7 +123,11 @@ func (l *Ledger) MoveHorizon(floor codec.Index) error {
 	l.raftMu.Lock()
 	defer l.raftMu.Unlock()
 	next, keep := l.state().raft, uint64(l.opts.HorizonBlocks)
-	if !next.exists || next.Blocks <= keep || next.Blocks-l.movedAt < keep/horizonSteps {
+	step := keep / horizonSteps
+	if l.space.full.Load() {
+		keep, step = min(keep, fullHorizon), 0
+	}
+	if !next.exists || next.Blocks <= keep || next.Blocks-l.movedAt < step {
 		return nil
 	}
 	hidden, below := next.Blocks-keep, next.applied+1

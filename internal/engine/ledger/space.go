@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -12,18 +13,23 @@ import (
 )
 
 // The file system's free space is cached for spaceEvery, or until the ledger has
-// written spaceBytes. A catch-up can fill the reserve in less than a second.
+// written spaceBytes, or a sixteenth of that space. A catch-up can fill the reserve in less than a second.
 const (
 	spaceEvery = time.Second
 	spaceBytes = DefaultReserve / 8
 )
+
+// startGrace is how many bytes a ledger that was opened on a spent disk still takes. The entries that its node has missed
+// may be the deletes that free the disk.
+const startGrace = 4 << 20
 
 // space caches the file system's last answer.
 type space struct {
 	mu    sync.Mutex
 	asked time.Time
 	wrote uint64 // bytes that the ledger had written then
-	full  bool
+	full  atomic.Bool
+	grace bool  // see startGrace
 	known bool  // the file system reports its free space
 	free  int64 // bytes
 }
@@ -40,17 +46,32 @@ func (l *Ledger) Full(now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l.askSpace(now)
-	return s.full
+	return s.full.Load()
 }
 
 // Spent reports whether half of Reserve is used. The member then stops storing entries
-// from others too. The rest is for votes, no-ops and changes of the membership.
+// from others too. The rest is for deletes, votes, no-ops and changes of the membership.
 func (l *Ledger) Spent(now time.Time) bool {
 	s := &l.space
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l.askSpace(now)
-	return s.known && s.free < l.opts.Reserve/2
+	limit := l.opts.Reserve / 2
+	if s.grace && s.wrote < startGrace {
+		limit /= 2
+	}
+	return s.known && s.free < limit
+}
+
+// Left returns how many bytes deletes may still use: the free space above an eighth of Reserve. It may be negative.
+func (l *Ledger) Left(now time.Time) int64 {
+	s := &l.space
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if l.askSpace(now); !s.known {
+		return math.MaxInt64
+	}
+	return s.free - l.opts.Reserve/8
 }
 
 // askSpace asks the file system, unless its last answer still holds. It also looks whether the ledger is still
@@ -58,7 +79,11 @@ func (l *Ledger) Spent(now time.Time) bool {
 func (l *Ledger) askSpace(now time.Time) {
 	s, c := &l.space, l.Counts()
 	wrote := c.SyncedBytes + c.LazyBytes + c.BulkBytes
-	if !s.asked.IsZero() && now.Sub(s.asked) < spaceEvery && wrote-s.wrote < spaceBytes {
+	most := uint64(spaceBytes)
+	if s.known {
+		most = min(most, uint64(s.free/16)+1)
+	}
+	if !s.asked.IsZero() && now.Sub(s.asked) < spaceEvery && wrote-s.wrote < most {
 		return
 	}
 	s.wrote = wrote
@@ -68,10 +93,10 @@ func (l *Ledger) askSpace(now time.Time) {
 	s.known = err == nil
 	s.free = int64(min(usage.AvailBytes, math.MaxInt64))
 	limit := l.opts.Reserve
-	if s.full {
+	if s.full.Load() {
 		limit += limit / 4
 	}
-	s.full = s.known && s.free < limit
+	s.full.Store(s.known && s.free < limit)
 }
 
 // errMoved: a restart would not find what is written.
@@ -97,6 +122,17 @@ func (l *Ledger) FreeBytes() int64 {
 		return -1
 	}
 	return l.space.free
+}
+
+// Reclaim gives the space of deleted blocks back to the disk, in the background. See database.Reclaimer.Reclaim.
+func (l *Ledger) Reclaim(full bool) {
+	if l.enter() != nil {
+		return
+	}
+	defer l.leave()
+	if l.Failed() == nil {
+		l.store.reclaimer.Reclaim(full)
+	}
 }
 
 // DiskBytes is the size of the ledger's files; 0 once it is closed.

@@ -18,16 +18,17 @@ import (
 
 // store is the Pebble database of a ledger. It remembers the first failure.
 type store struct {
-	disk     *database.FS
-	notes    *notingFS
-	fs       vfs.FS // a frozenFS over notes over disk
-	root     string // the ledger's directory, which is locked
-	dir      string // of the database
-	w        *watch
-	log      *slog.Logger
-	lock     *pebble.Lock
-	db       *pebble.DB
-	onDamage func(*DamageError) // called for damage that Pebble finds in the background; may be nil
+	disk      *database.FS
+	notes     *notingFS
+	fs        vfs.FS // a frozenFS over notes over disk
+	root      string // the ledger's directory, which is locked
+	dir       string // of the database
+	w         *watch
+	log       *slog.Logger
+	lock      *pebble.Lock
+	db        *pebble.DB
+	reclaimer *database.Reclaimer // of db
+	onDamage  func(*DamageError)  // called for damage that Pebble finds in the background; may be nil
 
 	// shelf keeps the released blocks of a ledger in memory, by number, without copying
 	// them. A table would copy each block three times, and once more for each read. It is
@@ -130,15 +131,19 @@ func (s *store) options(readOnly bool) *pebble.Options {
 		L0StopWritesThreshold:       64,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 2 },
 	}
-	opts.Experimental.CompactionScheduler = new(database.Compactions)
 	opts.EventListener = &pebble.EventListener{
-		BackgroundError: func(err error) { s.log.Warn("ledger: background work failed", "dir", s.dir, "err", err) },
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
 			s.log.Error("ledger: damaged file", "dir", s.dir, "err", info.String())
 			if s.onDamage != nil {
 				s.onDamage(&DamageError{What: "file " + info.Path, Cause: info.Details})
 			}
 		},
+	}
+	s.reclaimer = database.NewReclaimer(s.disk, s.dir, opts)
+	opts.EventListener.BackgroundError = func(err error) {
+		if !database.FromSystem(err) { // the file system logs these
+			s.log.Warn("ledger: background work failed", "dir", s.dir, "err", err)
+		}
 	}
 	return opts
 }
@@ -178,6 +183,7 @@ func (s *store) failed(err error) error {
 // tables detect a lost end, which those of a log do not. The directory stays
 // locked unless close returns an error.
 func (s *store) close() error {
+	s.reclaimer.Stop()
 	var err error
 	if s.w.failure() == nil {
 		err = s.db.Flush()

@@ -49,6 +49,9 @@ func Begin(b Backend, readOnly bool, reads *Reads) (*Tx, *View, error) {
 	tx := NewTx(view, reads, readOnly)
 	tx.Index, tx.Now, tx.Machines = view.At.Index, now, b.Machines().Names
 	tx.local, tx.state = b.Machines(), b.State()
+	if readOnly && reads != nil {
+		reads.compared = &tx.Compared
+	}
 	return tx, view, nil
 }
 

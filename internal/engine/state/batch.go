@@ -57,6 +57,8 @@ type job struct {
 	from    codec.PeerID
 	expired bool // its session is unknown
 	expiry  bool // deletes rows that have expired
+	room    Room
+	noRoom  bool // it has run, and room has not admitted its entry
 
 	// Set by reservations.
 	ticket uint64 // 0: it has not waited
@@ -173,6 +175,9 @@ func (b *Batch) request(j *job) bool {
 		return true
 	}
 	if q.Procedure == "" {
+		if b.lacksRoom(j, Entry{Writes: q.Writes}) {
+			return true
+		}
 		if err := b.forbidden(j.from, q.Writes); err != nil {
 			b.finish(j, rejection(err))
 		} else if b.changed(&q) {
@@ -221,7 +226,7 @@ func (b *Batch) request(j *job) bool {
 			e = rejection(err)
 		}
 	}
-	if !b.block(j, Reserve{}, e.Writes, ResultNotYet) {
+	if !b.lacksRoom(j, e) && !b.block(j, Reserve{}, e.Writes, ResultNotYet) {
 		b.finish(j, e)
 	}
 	return true

@@ -95,6 +95,8 @@ type Request struct {
 type Reads struct {
 	keys  map[string]struct{}
 	spans []span
+	// compared is Tx.Compared of a Watch, which keeps its view while it waits if that is not empty. It may be nil.
+	compared *[]string
 
 	// Set by order, which the methods that search need.
 	ordered bool

@@ -224,6 +224,11 @@ func (x *Executor) End(b *Batch) (commands [][]byte, valid bool) {
 			x.add(b.done[i])
 		}
 	}
+	for i := range b.jobs[:b.next] {
+		if j := &b.jobs[i]; j.noRoom {
+			delete(x.open, request{j.command.Session, j.command.Seq})
+		}
+	}
 	if x.hints = b.hints; b.hints == nil {
 		x.hints = hints{}
 	}

@@ -169,7 +169,7 @@ func (s *State) Kept() (rows Copy, at Position, err error) {
 		return nil, at, err
 	}
 	if at, _, err = Look(rows); err != nil {
-		return nil, at, errors.Join(err, rows.Close())
+		return nil, at, errors.Join(err, rows.Discard())
 	}
 	return rows, at, nil
 }

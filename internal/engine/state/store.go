@@ -46,6 +46,10 @@ type Store interface {
 	Durable(key string) (value []byte, ok bool, err error)
 	// Size returns the size of all rows in bytes. Any goroutine may call it.
 	Size() int64
+	// Reclaim gives the space of deleted and overwritten rows back, in the background. full says that the disk is full. The
+	// results are about the time since the last call. rewrote says that copies hold space that would be free without
+	// them. pinned says the same of the open snapshots.
+	Reclaim(full bool) (rewrote, pinned bool)
 	// Keep returns a copy of the present rows.
 	Keep() (Copy, error)
 	// Kept returns the newest copy of an earlier process, or nil.
@@ -188,6 +192,9 @@ func (m *Memory) Flushed(key string) ([]byte, bool, error) {
 
 // Size returns the size of the values.
 func (m *Memory) Size() int64 { return m.size.Load() }
+
+// Reclaim does nothing.
+func (m *Memory) Reclaim(bool) (rewrote, pinned bool) { return false, false }
 
 // Keep copies the rows.
 func (m *Memory) Keep() (Copy, error) {

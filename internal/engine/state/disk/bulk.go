@@ -71,7 +71,7 @@ func (d *Store) ingest(writes []state.Write) error {
 	if err := cmp.Or(err, table.Close()); err != nil {
 		return err
 	}
-	d.compactions.Postpone()
+	d.reclaimer.Postpone()
 	return d.db.Ingest(context.Background(), []string{name})
 }
 

@@ -29,8 +29,9 @@ type Store struct {
 	order   []place // scratch of Commit
 	touched byte    // see touch
 
-	compactions database.Compactions
-	cache       cache
+	reclaimer *database.Reclaimer
+	unflushed atomic.Int64 // bytes of the commits that are only in memory
+	cache     cache
 
 	whole   part          // the database
 	free    chan struct{} // has a token when parts has become empty
@@ -60,7 +61,6 @@ func (d *Store) options() *pebble.Options {
 			},
 		},
 	}
-	d.fs.Listen(opts.EventListener)
 	for i := range opts.Levels {
 		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(10) // a lookup of a cold row reads one table
 		opts.Levels[i].BlockSize = 32 << 10                  // reading all rows takes half the time of Pebble's 4 KiB, and one row no longer
@@ -75,7 +75,12 @@ func (h *home) openStore(name string, readOnly bool) (*Store, error) {
 		return nil, err
 	}
 	opts := d.options()
-	opts.Experimental.CompactionScheduler = &d.compactions
+	d.reclaimer = database.NewReclaimer(h.fs, d.dir, opts)
+	logFlush := opts.EventListener.FlushEnd
+	opts.EventListener.FlushEnd = func(info pebble.FlushInfo) {
+		logFlush(info)
+		d.flushed(info)
+	}
 	if opts.ReadOnly = readOnly; readOnly {
 		opts.CacheSize = copyCache
 		opts.MaxOpenFiles = max(h.files/4, 20)
@@ -89,6 +94,9 @@ func (h *home) openStore(name string, readOnly bool) (*Store, error) {
 	d.whole.of = d.db
 	if err := d.checkVersion(); err != nil {
 		return nil, errors.Join(err, d.db.Close())
+	}
+	if !readOnly {
+		d.reclaimer.Start(d.db)
 	}
 	return d, nil
 }
@@ -148,6 +156,7 @@ func (d *Store) Commit(writes []state.Write) (err error) {
 			d.cache.forgetAll() // it has values that the database lacks
 		}
 		d.cache.committed()
+		d.noteGarbage(writes)
 	}()
 	if isBulk(writes) {
 		d.cache.forgetAll()
@@ -177,7 +186,32 @@ func (d *Store) Commit(writes []state.Write) (err error) {
 			return err
 		}
 	}
+	d.unflushed.Add(int64(b.Len()))
 	return b.Commit(pebble.NoSync)
+}
+
+// noteGarbage tells the reclaimer where writes may have left garbage.
+func (d *Store) noteGarbage(writes []state.Write) {
+	for i := range writes {
+		w := &writes[i]
+		to := w.Key
+		if w.Op == state.OpClear {
+			to = w.Value
+		}
+		if !d.reclaimer.Note(w.Key, to, w.Op != state.OpSet) {
+			return
+		}
+	}
+}
+
+// Reclaim gives the space of deleted and overwritten rows back to the disk, in the background.
+func (d *Store) Reclaim(full bool) (rewrote, pinned bool) { return d.reclaimer.Reclaim(full) }
+
+// flushed takes notice of a flush. Its size includes the memory's overhead, which is more than that of commits.
+func (d *Store) flushed(info pebble.FlushInfo) {
+	if info.Err == nil {
+		d.unflushed.Add(-min(int64(info.InputBytes), d.unflushed.Load()))
+	}
 }
 
 // StartFlush begins to make all commits durable.
@@ -199,14 +233,13 @@ func (d *Store) Durable(key string) (value []byte, ok bool, err error) {
 	return value, ok, errors.Join(err, rows.Error(), rows.Close())
 }
 
-// Size returns the size of the newest rows on the disk; 0 once the store is closed.
+// Size returns the size of the tables, and of the commits that are not in one yet; 0 once the store is closed.
 func (d *Store) Size() int64 {
 	if !d.whole.enter() {
 		return 0
 	}
 	defer d.whole.RUnlock()
-	m := d.db.Metrics()
-	return m.Total().TablesSize + int64(m.MemTable.Size)
+	return d.db.Metrics().Total().TablesSize + d.unflushed.Load()
 }
 
 // closeTime limits how long Close waits for the disk.
@@ -233,6 +266,7 @@ func (d *Store) Close() error {
 
 // close flushes and closes the database once nobody reads it. If the directory is gone, there is nothing to flush to.
 func (d *Store) close() error {
+	d.reclaimer.Stop()
 	var err error
 	if !database.Gone(d.fs, d.root) {
 		err = d.db.Flush()

@@ -1,0 +1,115 @@
+package database
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"math/bits"
+	"slices"
+	"syscall"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// largeBlock is the size from which checkedTable checks a block.
+const largeBlock = 64 << 10
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// checkedTable is a table whose large blocks are checked as they are read. When a checksum is wrong, Pebble looks for the
+// flipped bit, and computes the sum 327,680 times. That takes many seconds for a large block, at each read.
+type checkedTable struct{ vfs.File }
+
+// ReadAt takes a large read for a block, which ends with its checksum. Pebble reads nothing else of that size from a table.
+func (f checkedTable) ReadAt(p []byte, off int64) (int, error) {
+	n, err := f.File.ReadAt(p, off)
+	if n < len(p) || n < largeBlock {
+		return n, err
+	}
+	if sum := crc32.Checksum(p[:n-4], castagnoli); bits.RotateLeft32(sum, 17)+0xa282ead8 != binary.LittleEndian.Uint32(p[n-4:]) { // as Pebble masks it
+		return 0, fmt.Errorf("%w: checksum mismatch in %d bytes at offset %d", pebble.ErrCorruption, n, off)
+	}
+	return n, err
+}
+
+// Tables returns the numbers of the files with a database's tables, in order.
+func Tables(db *pebble.DB) (numbers []uint64, err error) {
+	levels, err := db.SSTables()
+	for _, t := range slices.Concat(levels...) {
+		numbers = append(numbers, uint64(t.BackingSSTNum))
+	}
+	slices.Sort(numbers)
+	return slices.Compact(numbers), err
+}
+
+// TableError says that the file of a table is damaged.
+type TableError struct {
+	Path  string
+	Cause error
+}
+
+func (e *TableError) Error() string { return fmt.Sprintf("file %s is damaged: %v", e.Path, e.Cause) }
+func (e *TableError) Unwrap() error { return e.Cause }
+
+// Pace is called after each read with its size, and may wait. An error ends the reading.
+type Pace func(bytes int) error
+
+// CheckTable reads a table of the database in dir past all caches of the process, and compares its checksums. It returns a
+// *TableError if the table is damaged. tables returns the present Tables: a compaction may delete this one at any time.
+func CheckTable(disk *FS, dir string, number uint64, tables func() ([]uint64, error), pace Pace) error {
+	path := tablePath(disk, dir, number)
+	f := &pacedFile{pace: pace}
+	var err error
+	if f.File, err = disk.Open(path); err == nil {
+		err = checkBlocks(f)
+	}
+	switch {
+	case f.ended != nil:
+		return f.ended
+	case err == nil || FromSystem(err) && !errors.Is(err, syscall.EIO): // EIO is a sector that cannot be read
+		return err
+	}
+	if present, listErr := tables(); listErr != nil || !slices.Contains(present, number) {
+		return listErr
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fs.ErrNotExist // without the path
+	}
+	return &TableError{Path: path, Cause: err}
+}
+
+// checkBlocks reads all blocks of a table, and closes it.
+func checkBlocks(f vfs.File) error {
+	readable, err := sstable.NewSimpleReadable(f)
+	if err != nil {
+		return errors.Join(err, f.Close())
+	}
+	var opts pebble.Options
+	opts.EnsureDefaults()
+	table, err := sstable.NewReader(context.Background(), readable, opts.MakeReaderOptions())
+	if err != nil {
+		return errors.Join(err, readable.Close())
+	}
+	return errors.Join(table.ValidateBlockChecksums(), table.Close())
+}
+
+// pacedFile calls a Pace after each read.
+type pacedFile struct {
+	vfs.File
+	pace  Pace
+	ended error // of pace
+}
+
+func (f *pacedFile) ReadAt(p []byte, off int64) (int, error) {
+	n, err := f.File.ReadAt(p, off)
+	if err == nil {
+		f.ended = f.pace(n)
+		err = f.ended
+	}
+	return n, err
+}
