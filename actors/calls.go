@@ -69,14 +69,16 @@ func (r *raftActor) asked(m asked) {
 
 // requested gives a client's requests to replay, which executes them on the leader.
 func (r *raftActor) requested(m execute) {
-	if why := r.noRoom(); why != "" && r.core.Status().Lead {
-		m.reply(codec.Answer{Status: codec.CallNoQuorum, Reason: why})
-	} else if r.leading == 0 || !r.core.TakesCommands() { // replay does not know yet of a leadership that has just begun
+	if r.leading == 0 || !r.core.TakesCommands() { // replay does not know yet of a leadership that has just begun
 		m.reply(codec.Answer{Status: codec.CallNotLeader, Leader: r.core.LeaderPeer()})
-	} else {
-		r.core.Awaits(m.peer)
-		r.replay.send(m)
+		return
 	}
+	if m.full = r.noRoom(); m.full != "" && r.sched.Now().Sub(r.disks.progressAt) >= spentAfter {
+		m.refuse()
+		return
+	}
+	r.core.Awaits(m.peer)
+	r.replay.send(m)
 }
 
 // keepJoining asks to be added to the group until the configuration lists this node, in

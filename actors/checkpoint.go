@@ -46,6 +46,7 @@ type checkpoints struct {
 	ready       atomic.Pointer[state.Checkpoint]  // on its way to this actor
 	triedResume bool                              // with a copy of the last run
 	rest        time.Time                         // no checkpoint is made before, so that requests cannot keep this node busy
+	spareUntil  time.Time                         // no checkpoint is prepared before, and unused ones are discarded; see spare
 	took        time.Duration                     // how long the last one took
 	stopped     atomic.Bool
 }
@@ -77,6 +78,8 @@ type (
 	markWanted struct{ at codec.Index }
 	// checkpointMade gives the provider a checkpoint, which replaces the last one. Nil: that is of no use any more.
 	checkpointMade struct{ *state.Checkpoint }
+	// spaceWanted tells the provider that its checkpoints hold space that the disk needs.
+	spaceWanted struct{}
 )
 
 // want asks for a checkpoint at an index. Replay works on one at a time.
@@ -110,7 +113,7 @@ func (c *checkpoints) prepare() {
 	growth := at - min(c.last, at)
 	c.last = at
 	l := c.env.ledger
-	if c.least == 0 || size < c.least || size > maxPrepared || at <= l.Begin().Index || c.making != 0 || c.mark != 0 && !c.prepared || now.Before(c.rest) {
+	if c.least == 0 || size < c.least || size > maxPrepared || at <= l.Begin().Index || c.making != 0 || c.mark != 0 && !c.prepared || now.Before(c.rest) || now.Before(c.spareUntil) {
 		return
 	}
 	entry := max(l.Size()/uint64(at-l.Begin().Index), 1)
@@ -129,6 +132,36 @@ func (c *checkpoints) prepare() {
 func commonIndex(at, growth codec.Index, within float64) codec.Index {
 	multiple := codec.Index(1) << bits.Len64(uint64(float64(growth)*within)/2)
 	return (at + multiple - 1) / multiple * multiple
+}
+
+// spare gives up the checkpoints that no member reads, if space is wanted now or was lately. Their links keep the files of
+// deleted rows on the disk.
+func (c *checkpoints) spare(wanted bool) {
+	now := c.env.sched.Now()
+	if wanted || c.making != 0 && now.Before(c.spareUntil) {
+		c.spareUntil = now.Add(spareRest)
+	}
+	if !now.Before(c.spareUntil) {
+		return
+	}
+	if c.dropOldCopy(); c.made() != 0 {
+		c.provider.send(spaceWanted{})
+	}
+}
+
+// dropOldCopy deletes the copy of the last run, unless a checkpoint was made of it.
+func (c *checkpoints) dropOldCopy() {
+	if c.triedResume {
+		return
+	}
+	c.triedResume = true
+	rows, _, err := c.state.Kept()
+	if rows != nil {
+		err = rows.Discard()
+	}
+	if err != nil {
+		c.env.log.Warn("the copy of the state was not deleted", "err", err)
+	}
 }
 
 // resumeCopy goes on with the copy of the last run, if there is one and the log still begins before it.

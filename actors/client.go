@@ -22,7 +22,8 @@ const (
 	repeatAfter    = 2 * time.Second // time without an answer after which a command is proposed again
 	pollEvery      = 50 * time.Millisecond
 	noLeaderPause  = 100 * time.Millisecond
-	fullPatience   = 3 * time.Second // how long a command waits for a leader with room before it ends with a DiskFullError
+	fullRetry      = 250 * time.Millisecond // after which a command that found no room is proposed again
+	fullPatience   = 3 * time.Second        // how long a command waits for a leader with room before it ends with a DiskFullError
 )
 
 // client sends requests to the leader. Each is applied exactly once, because the client
@@ -51,6 +52,7 @@ type client struct {
 	size    int            // bytes of the pending commands
 	epoch   uint64         // number of leader changes so far
 	full    *DiskFullError // the leader's last answer about its disk; nil: it takes commands
+	single  bool           // disks are full, so the leader takes or refuses one command at a time; see triage
 	closed  bool
 	busy    bool // a turn is running; see turn
 	timed   bool // a timer will start the next turn
@@ -66,6 +68,7 @@ type Call struct {
 	// guarded by client.mu
 	seq      uint64
 	proposed time.Time // when it was last accepted; zero: never
+	refused  time.Time // when it last found no room; zero: never
 	flying   bool      // it is in the running proposal
 	maybe    bool      // a leader may have it
 }
@@ -78,7 +81,7 @@ func newCall(command []byte) *Call {
 
 // due reports whether a call must be proposed, for the first time or again.
 func (call *Call) due(now time.Time) bool {
-	return call.proposed.IsZero() || now.Sub(call.proposed) >= repeatAfter
+	return (call.proposed.IsZero() || now.Sub(call.proposed) >= repeatAfter) && (call.refused.IsZero() || now.Sub(call.refused) >= fullRetry)
 }
 
 func newClient(propose func(*codec.Propose, func(codec.Answer, error)), sched Scheduler, random func() [codec.OpenNonce]byte, log *slog.Logger) *client {
@@ -193,10 +196,10 @@ func (c *client) turn() {
 	}
 	c.mu.Unlock()
 	c.propose(&codec.Propose{Commands: p.commands}, func(answer codec.Answer, err error) {
-		if c.proposed(p, answer, err) < len(p.calls) {
-			c.sched.AfterFunc(noLeaderPause, c.turn)
-		} else {
+		if c.proposed(p, answer, err) {
 			c.turn()
+		} else {
+			c.sched.AfterFunc(noLeaderPause, c.turn)
 		}
 	})
 }
@@ -233,7 +236,12 @@ func (c *client) batch() *proposal {
 		c.pending[c.next] = call
 		c.next++
 	}
-	for seq := c.low; seq < c.next; seq++ {
+	from, to := c.low, c.next
+	if c.single {
+		from = c.longestRefused(now)
+		to = from + 1
+	}
+	for seq := from; seq < to; seq++ {
 		call := c.pending[seq]
 		if call == nil || !call.due(now) {
 			continue
@@ -249,22 +257,33 @@ func (c *client) batch() *proposal {
 	return p
 }
 
-// proposed handles the answer to a proposal. It returns how many of the calls the leader
-// accepted: the first ones.
-func (c *client) proposed(p *proposal, answer codec.Answer, err error) (accepted int) {
+// longestRefused returns the number of the due call that was refused longest ago, or never. So writes that find no room do
+// not hold up a delete. It returns 0 if no call is due.
+func (c *client) longestRefused(now time.Time) (seq uint64) {
+	for _, call := range c.numbered() {
+		if call.due(now) && (seq == 0 || call.refused.Before(c.pending[seq].refused)) {
+			seq = call.seq
+		}
+	}
+	return seq
+}
+
+// proposed handles the answer to a proposal. It reports whether the next proposal may follow at once.
+func (c *client) proposed(p *proposal, answer codec.Answer, err error) (next bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	accepted := 0     // the first calls
 	var refused error // why the leader takes no commands; nil: it takes them, or there is no leader
-	c.full = nil
+	c.full, c.single = nil, false
 	switch {
 	case err != nil:
 	case answer.Status == codec.CallOK:
-		accepted = min(int(answer.Index), len(p.calls))
+		accepted, c.single = min(int(answer.Index), len(p.calls)), answer.Reason != ""
 	case answer.Status == codec.CallRefused:
 		c.log.Warn("the leader refused commands", "reason", answer.Reason)
 		refused = &RefusedError{Reason: answer.Reason}
 	case answer.Status == codec.CallNoQuorum && answer.Reason != "":
-		c.full = &DiskFullError{answer.Reason}
+		c.full, c.single = &DiskFullError{answer.Reason}, true
 		refused = c.full
 	}
 	now := c.sched.Now()
@@ -293,6 +312,12 @@ func (c *client) proposed(p *proposal, answer codec.Answer, err error) (accepted
 		if i < accepted || err != nil || answer.Status == codec.CallUnavailable {
 			call.maybe = true
 		}
+		if c.full != nil {
+			if i > 0 {
+				continue // the leader has not looked at it
+			}
+			call.refused = now
+		}
 		if over(call) && c.remove(call) {
 			c.end(call, state.Outcome{Err: refused, Maybe: call.maybe})
 		}
@@ -300,7 +325,7 @@ func (c *client) proposed(p *proposal, answer codec.Answer, err error) (accepted
 	if accepted == 0 || p.epoch != c.epoch {
 		c.openAt = time.Time{}
 	}
-	return accepted
+	return accepted == len(p.calls) || c.single && (accepted > 0 || c.full != nil && p.calls[0] != nil)
 }
 
 // late adds to err, with which a context ended, the reason for which the command

@@ -2,6 +2,8 @@ package actors
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -10,8 +12,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
+	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/ledger"
+	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
 // free sets how much of the reserve is free on the members' disks, in percent.
@@ -83,7 +88,7 @@ func TestFollowersDisksFull(t *testing.T) {
 		x := newMesh(t, 0)
 		l := x.leader()
 		l.execute(t, "before")
-		x.free(40, x.others(l)...)
+		x.free(10, x.others(l)...)
 		time.Sleep(2 * time.Second) // in a bubble
 		var full *DiskFullError
 		r := l.write(t, "it is in the log")
@@ -98,6 +103,146 @@ func TestFollowersDisksFull(t *testing.T) {
 		l.execute(t, "after")
 		x.requireApplied(l, 3)
 	})
+}
+
+// remove tries to delete the row that echo writes.
+func (m *meshMember) remove(t *testing.T) <-chan tried {
+	t.Helper()
+	return m.run(t.Context(), func() (*Call, error) { return m.Begin((&state.Request{Procedure: "remove"}).Append(nil)) })
+}
+
+// S6: a group whose disks are full takes deletes through each member, also one that has no client session yet, and while
+// writes wait there. It takes none with its last room.
+func TestFullDisksTakeDeletes(t *testing.T) {
+	for _, percent := range []uint64{90, 40, 20, 10} {
+		t.Run(fmt.Sprint(percent), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				x := newMesh(t, 0)
+				l := x.leader()
+				for _, m := range x.members {
+					x.free(200, x.members...)
+					time.Sleep(3 * time.Second) // in a bubble
+					l.execute(t, "row")
+					x.free(percent, x.members...)
+					time.Sleep(3 * time.Second) // in a bubble
+					var writes []<-chan tried
+					for range 20 {
+						writes = append(writes, m.run(t.Context(), func() (*Call, error) { return m.Begin(echo("more")) }))
+					}
+					synctest.Wait()
+					last := l.Status().Last
+					r := <-m.remove(t)
+					if percent == 10 {
+						require.ErrorAs(t, r.Err, new(*DiskFullError))
+						require.Equal(t, last, l.Status().Last)
+					} else {
+						require.NoError(t, r.Err)
+						require.Empty(t, writes[0], "the delete has not waited for the writes")
+					}
+					for _, w := range writes {
+						r := <-w
+						require.ErrorAs(t, r.Err, new(*DiskFullError))
+						require.False(t, r.Maybe)
+					}
+					require.LessOrEqual(t, l.Status().Last, last+2, "only a session and the delete are in the log")
+				}
+			})
+		})
+	}
+}
+
+// A write is in the leader's log, and the followers' disks are spent. It does not keep a delete from being committed.
+func TestDeleteBehindAWriteThatFoundNoRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newMesh(t, 0)
+		l := x.leader()
+		l.execute(t, "before")
+		x.free(40, x.others(l)...)
+		time.Sleep(2 * time.Second) // in a bubble
+		last := l.Status().Last
+		first := l.run(t.Context(), func() (*Call, error) { return l.Begin(echo("it is in the log")) })
+		time.Sleep(500 * time.Millisecond) // in a bubble
+		require.Equal(t, last, l.Status().Committed)
+		time.Sleep(5 * time.Second) // in a bubble
+		require.NoError(t, (<-l.remove(t)).Err)
+		<-first
+		require.ErrorAs(t, l.write(t, "it is not").Err, new(*DiskFullError))
+		x.requireApplied(l, 3)
+	})
+}
+
+// The leader learns of full followers before their disks are spent, although they still commit.
+func TestLeaderAsksAsTheLogGrows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newMesh(t, 0)
+		l := x.leader()
+		x.free(90, x.others(l)...)
+		block := strings.Repeat("x", 128<<10) // with the answer
+		for range 10 * askDisksAfter {
+			if r := l.write(t, block); r.Err != nil {
+				require.ErrorAs(t, r.Err, new(*DiskFullError))
+				return
+			}
+			time.Sleep(20 * time.Millisecond) // in a bubble
+		}
+		t.Fatal("the leader has taken all writes")
+	})
+}
+
+// The log that is kept by default gives way when the disk is full, also the part that Raft sees.
+func TestFullDiskShortensTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newLoneOnDisk(t)
+		for range 24 {
+			x.execute(strings.Repeat("x", 500<<10))
+		}
+		time.Sleep(3 * time.Second) // in a bubble
+		require.Zero(t, x.Status().Begin)
+		x.disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: ledger.DefaultReserve - 1})
+		time.Sleep(10 * time.Second) // in a bubble
+		require.InDelta(t, fullLog, x.Status().LogBytes, 1<<20)
+	})
+}
+
+type loneOnDisk struct {
+	*lone
+	disk *vfs.MemFS
+}
+
+func newLoneOnDisk(t *testing.T) loneOnDisk {
+	t.Helper()
+	disk := vfs.NewMem()
+	l, err := ledger.Open(ledger.Options{FS: disk, Dir: "/d", Group: testGroup, Peer: self, Fold: consensus.Fold})
+	require.NoError(t, err)
+	require.NoError(t, groupdir.Found(l, self, nil, 1, [codec.FoundingNonce]byte{1}))
+	return loneOnDisk{newLoneOn(t, l, &fakeNetwork{}), disk}
+}
+
+// A checkpoint that nobody reads, and the copy of an earlier run, do not hold the space of a full disk.
+func TestFullDiskDropsCheckpoints(t *testing.T) {
+	for _, made := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			x := newLoneOnDisk(t)
+			at := x.execute("row").Index
+			synctest.Wait()
+			if made {
+				x.replay.send(markWanted{at})
+			} else {
+				_, err := x.state.Keep()
+				require.NoError(t, err)
+			}
+			hasCopy := func() bool {
+				time.Sleep(2 * spareRest) // in a bubble
+				synctest.Wait()
+				rows, _, err := x.state.Kept()
+				require.NoError(t, err)
+				return rows != nil
+			}
+			require.True(t, hasCopy())
+			x.disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: ledger.DefaultReserve - 1})
+			require.False(t, hasCopy())
+		})
+	}
 }
 
 // A member with a slow disk loses the leadership. The next leader keeps it for a while.
@@ -134,8 +279,8 @@ func TestCatchUpOnFullDisk(t *testing.T) {
 		fs := vfs.NewMem()
 		l, err := ledger.Open(ledger.Options{FS: fs, Dir: "/d", Group: testGroup, Peer: self, Fold: consensus.Fold, Logger: discard()})
 		require.NoError(t, err)
-		x := newSyncerOn(t, l, members(log, 3, 200)...)
 		fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1})
+		x := newSyncerOn(t, l, members(log, 3, 200)...)
 		x.want(syncWanted{why: "test"})
 		answered, _ := x.done(2 * time.Minute)
 		require.False(t, answered)

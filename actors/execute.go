@@ -20,6 +20,7 @@ type (
 		peer     codec.PeerID
 		commands [][]byte
 		reply    func(codec.Answer)
+		full     string    // names the full disks, see triage; empty: the group has room
 		at       time.Time // when it came
 		size     int       // of the commands, in bytes
 	}
@@ -53,7 +54,8 @@ type execution struct {
 	yield     func(codec.PeerID)                 // raftActor.yield
 	executor  *state.Executor
 	queue     []execute
-	early     []execute    // of client sessions that this node has not applied yet
+	early     []execute // of client sessions that this node has not applied yet
+	triage    triage
 	batch     *state.Batch // runs in the background; nil: none does
 	unlimit   func()       // stops the timer of limit
 	left      *state.Batch // the last one, if it has left requests
@@ -63,17 +65,25 @@ type execution struct {
 }
 
 // end forgets the requests for good.
-func (x *execution) end() { x.ended, x.queue, x.early, x.left = true, nil, nil, nil }
+func (x *execution) end() {
+	x.ended, x.queue, x.early, x.left = true, nil, nil, nil
+	x.triage.end()
+}
 
 func (x *execution) leads(m leads) {
 	x.executor.Lead(m.term, m.after)
 	x.queue, x.early, x.left = nil, nil, nil // clients repeat their requests when the leader changes
+	x.triage.end()
 }
 
 func (x *execution) execute(m execute) {
 	switch {
 	case x.executor.Term() == 0:
 		m.reply(codec.Answer{Status: codec.CallNotLeader})
+		return
+	case m.full != "":
+		x.triage.add(m)
+		x.work()
 		return
 	case len(x.queue) >= maxQueue || x.queued() >= maxQueueBytes:
 		m.reply(busyAnswer)
@@ -100,12 +110,20 @@ func (x *execution) queued() (size int) {
 
 // work begins the next batch, if there is something to execute and no batch runs.
 func (x *execution) work() {
-	if x.ended || x.batch != nil || !x.executor.Ready() {
+	if x.ended || x.batch != nil {
+		return
+	}
+	if !x.executor.Ready() {
+		x.triage.refuseWaiting()
 		return
 	}
 	now := x.env.sched.Now()
 	due, expires := x.executor.Due(now)
-	if len(x.queue)+len(x.early) == 0 && x.left == nil && (!expires || due > 0) {
+	if expires && due == 0 && x.env.ledger.Left(now) <= 0 { // the log has no room to delete them
+		due = spaceEvery
+		x.triage.refuseWaiting()
+	}
+	if len(x.queue)+len(x.early)+len(x.triage.waiting) == 0 && x.left == nil && (!expires || due > 0) {
 		x.arm(now, due, expires)
 		return
 	}
@@ -118,6 +136,7 @@ func (x *execution) work() {
 		x.left = nil
 	} else {
 		x.fill(b, now)
+		x.triage.fill(x, b, now)
 	}
 	if b.Empty() {
 		b.Close()
@@ -188,6 +207,7 @@ func (x *execution) executed(b *state.Batch) {
 		x.yield(p)
 	}
 	commands, valid := x.executor.End(b)
+	x.triage.executed(b, valid, x.env.self)
 	if len(commands) > 0 {
 		x.append(x.executor.Term(), commands, func() {
 			x.env.post(func() {

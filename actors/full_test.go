@@ -14,7 +14,7 @@ import (
 	"github.com/logmesh/logmesh/internal/engine/ledger"
 )
 
-// Fault S6: a leader whose disk is nearly full takes no proposals, reports that, and
+// Fault S6: a leader whose disk is nearly full takes no writes, reports that, and
 // answers reads. It continues when there is room.
 func TestFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -24,8 +24,10 @@ func TestFullDisk(t *testing.T) {
 		require.NoError(t, groupdir.Found(l, self, nil, 1, [codec.FoundingNonce]byte{1}))
 		x := newLoneOn(t, l, &fakeNetwork{})
 		x.execute("before")
-		command := codec.AppendCommand(nil, codec.Command{Payload: make([]byte, codec.OpenNonce)})
+		seq := uint64(1)
 		propose := func() codec.CallStatus {
+			seq++
+			command := codec.AppendCommand(nil, codec.Command{Session: codec.SessionID(x.client.session.Load()), Seq: seq, Low: 1, Payload: echo("more")})
 			return x.Called(x.context(), self, &codec.Propose{Commands: [][]byte{command}}).Status
 		}
 		require.Equal(t, codec.CallOK, propose())

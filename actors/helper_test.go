@@ -250,6 +250,10 @@ var testProcedures = map[string]state.Procedure{
 		tx.Set(lastRow, argument, 0)
 		return state.ResultOK, argument
 	},
+	"remove": func(tx *state.Tx, _ []byte) (state.Result, []byte) {
+		tx.Delete(lastRow)
+		return state.ResultOK, nil
+	},
 }
 
 // echo returns a request that is answered with text.

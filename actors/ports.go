@@ -135,6 +135,8 @@ type Ledger interface {
 	Failed() error
 	Full(now time.Time) bool
 	Spent(now time.Time) bool
+	Left(now time.Time) int64
+	Reclaim(full bool)
 	DiskBytes() int64
 }
 

@@ -62,6 +62,7 @@ type provider struct {
 type servedCheckpoint struct {
 	*state.Checkpoint
 	usedAt time.Time // when it was made, or last read
+	spare  bool      // see spaceWanted
 }
 
 // session is the stream of one requester.
@@ -90,6 +91,11 @@ func (p *provider) Receive(m any) {
 		m.frame.Done()
 	case checkpointMade:
 		p.replace(m.Checkpoint)
+	case spaceWanted:
+		for _, c := range p.checkpoints {
+			c.spare = true
+		}
+		p.tidy()
 	case rateChanged:
 		p.stopWait() // the timer is based on the old rate
 		p.bucket.setRate(p.sched.Now(), m.bytesPerSec)
@@ -114,6 +120,8 @@ const (
 	checkpointRest = 10 * time.Minute
 	// replacedRest is how long a replaced checkpoint stays after its last use. A member may still be fetching it.
 	replacedRest = time.Minute
+	// spareRest replaces both when the disk needs the space.
+	spareRest = 10 * time.Second
 	// maxCheckpoints is how many are kept: the newest, and those that were read last.
 	maxCheckpoints = 3
 )
@@ -129,7 +137,7 @@ func (p *provider) replace(next *state.Checkpoint) {
 		if len(p.checkpoints) == maxCheckpoints {
 			p.discard(slices.MinFunc(p.checkpoints, func(a, b *servedCheckpoint) int { return a.usedAt.Compare(b.usedAt) }))
 		}
-		p.checkpoints = append(p.checkpoints, &servedCheckpoint{next, p.sched.Now()})
+		p.checkpoints = append(p.checkpoints, &servedCheckpoint{Checkpoint: next, usedAt: p.sched.Now()})
 	}
 	p.tidy()
 }
@@ -146,7 +154,9 @@ func (p *provider) tidy() {
 	named, next := codec.Checkpoint{}, checkpointRest
 	for i, c := range slices.Backward(slices.Clone(p.checkpoints)) {
 		rest := replacedRest
-		if i == len(p.checkpoints)-1 {
+		if c.spare {
+			rest = spareRest
+		} else if i == len(p.checkpoints)-1 {
 			rest = checkpointRest
 		}
 		if rest -= p.sched.Now().Sub(c.usedAt); rest <= 0 {

@@ -10,6 +10,8 @@ const (
 	pruneEvery = time.Second
 	// defaultLog is the size of the log that is kept at least, unless KeepLog says otherwise.
 	defaultLog = 256 << 20
+	// fullLog replaces it while the disk is full. It has enough deletes for a member that was away.
+	fullLog = 16 << 20
 )
 
 // prune deletes old blocks from time to time: those that neither Raft nor the state needs after a crash, and
@@ -26,7 +28,9 @@ func (r *replayer) prune() {
 		return
 	}
 	keep := r.keepLog
-	if keep == 0 {
+	if keep == 0 && r.ledger.Full(r.sched.Now()) {
+		keep = fullLog
+	} else if keep == 0 {
 		keep = max(r.state.Size(), defaultLog)
 	}
 	size, made := r.ledger.Size(), r.checkpoints.made()

@@ -78,6 +78,7 @@ type replayer struct {
 
 	execution   execution
 	checkpoints checkpoints
+	reclaim     reclaim
 
 	settle  func(*state.Origin, func())              // raftActor.settle
 	missed  func(func(codec.SessionID, uint64) bool) // client.missed
@@ -111,6 +112,7 @@ func (r *replayer) Receive(m any) {
 	case started:
 		r.publish() // the state may have all of the log
 		r.prune()
+		r.reclaim.start(r)
 		r.prepare()
 	case committed:
 		r.committed(m)

@@ -176,6 +176,7 @@ func (s store) ReleaseBlocks(first uint64, blocks []ledger.Block) error {
 func (s store) Encoded(number uint64, _ *[]byte) ([]byte, error) { return s.Block(number) }
 
 func (s store) Spent(now time.Time) bool { return s.Full(now) }
+func (s store) Left(time.Time) int64     { return ledger.DefaultReserve }
 
 func (s store) DiskBytes() int64 { return 0 } // not simulated
 
@@ -187,5 +188,6 @@ func (s store) LeafOf(uint64) (leaf codec.Hash, known bool) { return leaf, false
 func (s store) Fill(uint64, [][]byte) error                 { return errors.New("no block is missing") }
 
 func (s store) Skip(codec.Index) (bool, error) { return false, errors.New("no block is missing") }
+func (s store) Reclaim(bool)                   {}
 func (s store) Damaged() error                 { return nil }
 func (s store) GiveUp(error)                   {} // the run ends with a violation anyway
