@@ -31,7 +31,7 @@ func (f *Form) footprint(data []byte) (size int64, rest []byte) {
 		item, rest := first(data)
 		return int64(len(item)) * (mapBytes + cmp.Or(f.elem, f).size), rest
 	case major == majorBytes || major == majorText:
-		return size + int64(n), rest[n:] //nolint:gosec // data has so many bytes
+		return size + int64(n), rest[n:]
 	case major == majorTag:
 		add(f, 0)
 	case major == majorArray:
@@ -47,13 +47,13 @@ func (f *Form) footprint(data []byte) (size int64, rest []byte) {
 		}
 	case major == majorMap:
 		key, elem := cmp.Or(f.key, anything), cmp.Or(f.elem, anything)
-		size += 2*boxBytes + int64(min(n, 1))*max(mapBytes, 8*min(elem.size, 128)) //nolint:gosec // 0 or 1
+		size += 2*boxBytes + int64(min(n, 1))*max(mapBytes, 8*min(elem.size, 128))
 		for range n {
 			add(key, 2*key.size) // a map has free places
 			add(elem, 2*elem.size)
 		}
 		if f.kind == "any" {
-			size += mapBytes*int64(min(n, 1)) + int64(n)*4*anything.size //nolint:gosec // normalize copies the map
+			size += mapBytes*int64(min(n, 1)) + int64(n)*4*anything.size // normalize copies the map
 		}
 	}
 	return size, rest

@@ -207,16 +207,16 @@ func (p *parser) entry(f *Form, name string, t jsontext.Token) (err error) {
 		}
 		return err
 	}
-	e := entry{begin: uint32(len(p.out))} //nolint:gosec // no text has gigabytes
+	e := entry{begin: uint32(len(p.out))}
 	form, err := p.key(f, name)
 	if err != nil {
 		return err
 	}
-	e.value = uint32(len(p.out)) //nolint:gosec // as above
+	e.value = uint32(len(p.out))
 	if err := p.value(form, t); err != nil {
 		return inPart(name, err)
 	}
-	e.end = uint32(len(p.out)) //nolint:gosec // as above
+	e.end = uint32(len(p.out))
 	p.entries = append(p.entries, e)
 	return nil
 }

@@ -88,7 +88,7 @@ func formOf(t reflect.Type, known map[reflect.Type]*Form) *Form {
 	pointer := t.Kind() == reflect.Pointer
 	t = indirect(t)
 	kind := kindText(t)
-	f.kind, f.size = withoutLength(kind), int64(t.Size()) //nolint:gosec // no type is that large
+	f.kind, f.size = withoutLength(kind), int64(t.Size())
 	f.needed = !pointer && f.kind != "any" && f.kind != "time" && t.Kind() != reflect.Slice && t.Kind() != reflect.Map
 	if f.fixed = kind != f.kind; f.fixed {
 		f.length = t.Len()

@@ -106,7 +106,7 @@ func (c *Client) dial(ctx context.Context, network, addr string) (net.Conn, erro
 		return conn, err
 	}
 	if c.addr.Secure() {
-		conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS13}) //nolint:gosec // prove verifies the server
+		conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS13}) // prove verifies the server
 	}
 	if err := c.prove(conn); err != nil {
 		_ = conn.Close() // no request was sent
