@@ -166,7 +166,7 @@ func (g *Group) SetRight(ctx context.Context, peer PeerID, r Right, lasts time.D
 	if lasts > 0 {
 		until := g.member.State.Now(time.Now()).Add(lasts)
 		q.Ends = uint64(until.Unix())
-		what += " until " + until.UTC().Format(time.DateTime) + "Z"
+		what += " until " + until.Add(g.member.State.Calendar().Offset).UTC().Format(time.DateTime) + "Z"
 	}
 	grant := m.Granted()
 	grant.Right, grant.Ends = r, q.Ends
@@ -398,13 +398,38 @@ func (g *Group) AccessLog(ctx context.Context, limit int) (out []AccessChange, e
 }
 
 // TokenRight returns the name and the right of a token that NewToken made, as this node knows it now. A client of this
-// node may do no more than the node.
+// node may do no more than the node. A node that lags may not know a valid token yet: see CheckToken.
 func (g *Group) TokenRight(secret string) (name string, r Right, ok bool) {
-	err := g.ViewLocal(context.Background(), func(v machine.View) error {
-		var t access.Token
-		t, ok = access.FindToken(machine.StateTx(v), g.member.Ledger.LogID(), secret)
-		name, r = t.Name, t.Right
+	var t access.Token
+	err := g.ViewLocal(context.Background(), func(v machine.View) (err error) {
+		tx := machine.StateTx(v)
+		tx.Now = g.member.State.Latest(time.Now())
+		t, err = access.FindToken(tx, g.member.Ledger.LogID(), secret)
+		return err
+	})
+	return t.Name, t.Right, err == nil
+}
+
+// CheckToken is TokenRight, but it asks the leader before it refuses a token, and so does a node that has not joined the group
+// yet before it accepts one. The error is a *RefusedError with the reason if the token is not valid. Other errors are
+// those of View, and leave that open.
+func (g *Group) CheckToken(ctx context.Context, secret string) (name string, r Right, err error) {
+	if name, r, ok := g.TokenRight(secret); ok && g.hasJoined() {
+		return name, r, nil
+	}
+	if err := g.actors.WithQuorum(ErrNoLeader); errors.As(err, new(*NoQuorumError)) {
+		return "", 0, err
+	}
+	var t access.Token
+	err = g.View(ctx, func(v machine.View) (err error) {
+		t, err = access.FindToken(machine.StateTx(v), g.member.Ledger.LogID(), secret)
+		switch {
+		case errors.Is(err, access.ErrUnknown) && g.member.State.Recovered():
+			return refuse("%v, or was lost with a restore or a recovery of the group", err)
+		case err != nil:
+			return refuse("%v", err)
+		}
 		return nil
 	})
-	return name, r, ok && err == nil
+	return t.Name, t.Right, err
 }

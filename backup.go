@@ -86,10 +86,10 @@ func (g *Group) backup(ctx context.Context, w io.Writer, least func() (at codec.
 		s := g.Status()
 		return fail(fmt.Errorf("this node is behind, at index %d of %d, and is %s: %w", s.Applied, at, phaseText(s), g.withCause(err)))
 	}
-	err = g.member.Backup(context.WithoutCancel(ctx), w, func(at state.Position) any {
-		b.Index, b.Confirmed = at.Index, confirmed
-		if at.Time != 0 {
-			b.LastWrite = time.Unix(0, at.Time).UTC()
+	err = g.member.Backup(context.WithoutCancel(ctx), w, func(v *state.View) any {
+		b.Index, b.Confirmed = v.At.Index, confirmed
+		if v.At.Time != 0 {
+			b.LastWrite = time.Unix(0, v.At.Time).Add(v.Calendar.Offset).UTC()
 		}
 		return b
 	})

@@ -8,6 +8,7 @@ import (
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/internal/engine/database"
+	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/ledger"
 	"github.com/logmesh/logmesh/status"
 )
@@ -82,11 +83,18 @@ func (g *Group) explain(err error) error {
 	case errors.As(err, &lost):
 		return &DamagedError{Group: g.cfg.Name, Dir: g.dir(), Index: lost.Last + 1, Cause: err}
 	case errors.As(err, &removed):
-		return &RemovedError{Index: removed.Index, Dir: g.dir()}
+		return g.removedAt(removed.Index)
 	case errors.As(err, new(*consensus.DivergenceError)), errors.As(err, new(*ledger.DivergenceError)), errors.As(err, new(*actors.RootError)):
 		return fmt.Errorf("group %q: %w. Keep the directories of all members until you know which log is right", g.cfg.Name, err)
 	}
 	return err
+}
+
+// removedAt returns the error of this node after the entry at an index has removed it.
+func (g *Group) removedAt(index codec.Index) *RemovedError {
+	_, config := g.member.Ledger.RaftApplied()
+	left := g.dir() != "" && groupdir.HasLeft(g.dir(), g.member.Ledger.RaftID())
+	return &RemovedError{Index: index, Dir: g.dir(), Revoked: config.Restricted && !left}
 }
 
 // withCause adds to ErrClosed why the group stopped, if it stopped by itself, and to

@@ -211,7 +211,7 @@ func (g *Group) openMember(ctx context.Context) (err error) {
 		if again {
 			return g.openMember(ctx)
 		}
-		err = errors.Join(&RemovedError{Index: at, Dir: dir}, returnErr)
+		err = errors.Join(g.removedAt(at), returnErr)
 	} else if lost := g.member.Ledger.Lost(); lost != "" {
 		err = &DamagedError{Group: g.cfg.Name, Dir: dir, Cause: errors.New(lost)}
 	} else if err = g.member.OpenRows(rows); err != nil {

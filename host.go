@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/access"
 	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/machine"
 	"github.com/logmesh/logmesh/mesh"
@@ -53,6 +54,34 @@ func (g *Group) Watch(ctx context.Context, f func(machine.View) error) error {
 // Call runs a procedure by name. Procedure.Call is the typed form.
 func (g *Group) Call(ctx context.Context, procedure string, argument []byte) ([]byte, error) {
 	return g.host.Call(ctx, procedure, argument)
+}
+
+// ConfirmClock tells the group that this node's wall clock is right. It answers the alerts clock-gap and clock-differs.
+//
+// The group takes a step of its wall clocks of more than a day for an error, unless several voters agree on it at a start.
+// View.Now follows such a step, but lifetimes do not. passed says that the time of the last step has passed, as in an outage.
+// The rows, tokens and tickets from before it then lose that much of their lifetimes. Otherwise they keep them.
+//
+// It takes several transactions, and can be called again after an error. The error is a *DeniedError if this node may not
+// operate the group, or else one of Update.
+func (g *Group) ConfirmClock(ctx context.Context, passed bool) error {
+	if err := g.actors.Denied(codec.TypeSetRight); err != nil {
+		return err
+	}
+	for s := (state.Settlement{Passed: passed}); !s.Done; {
+		var next state.Settlement
+		if err := g.Update(ctx, func(tx *machine.Tx) error {
+			rows := machine.StateTx(tx)
+			if next = s.Step(rows, time.Now()); next.Changed {
+				access.Record(rows, g.node.id, access.TokenOf(ctx), map[bool]string{true: "confirmed the clock, and that its gap has passed", false: "confirmed a corrected clock"}[passed])
+			}
+			return nil
+		}); err != nil {
+			return err
+		}
+		s = next
+	}
+	return nil
 }
 
 // backend replicates the state of a group.

@@ -69,6 +69,7 @@ func (g *Group) statusAndProblems() (Status, alerts.Seen) {
 		s.Detail = strings.TrimPrefix(s.Detail+"; "+g.whyNoBond(s), "; ")
 	}
 	s.Compared, s.Backups = g.compared.Load(), g.backups.Status()
+	s.ClockGap, s.ClockAhead = g.member.State.Doubts(time.Now())
 	var seen alerts.Seen
 	seen, s.Alerts = alerts.Look(*g.problems.Load(), &s, g.actors.Syncs(0), g.net.Refusals(), time.Now())
 	return s, seen

@@ -47,7 +47,7 @@ func (r *raftActor) endRights() {
 	if r.leading == 0 || !r.core.Configuration().Restricted {
 		return
 	}
-	m, err := r.core.Expire(r.state.Now(r.sched.Now()))
+	m, err := r.core.Expire(time.Unix(0, r.state.Estimate(r.sched.Now())))
 	if err != nil {
 		r.log.Debug("a member whose right has ended is not removed yet", "err", err)
 	} else if m.RaftID != 0 && !r.noting {

@@ -288,7 +288,8 @@ func (r *raftActor) bond(peer codec.PeerID, up bool) {
 		if m.Peer == peer { // under more than one id for a moment, when it came back without its directory
 			r.core.Bond(m.RaftID, up)
 			r.versions[m.RaftID] = r.lastVersion(m)
-			if up && r.leading != 0 { // a node that has just started needs the group's time before it may lead
+			// A node that has just started needs the group's time before it may lead, or else the voters' clocks.
+			if up && (r.leading != 0 || r.leader == "" && m.Role == codec.RoleVoter) {
 				r.progressAt = time.Time{}
 			}
 		}

@@ -47,9 +47,15 @@ func (e *RefusedError) Error() string { return "refused: " + e.Reason }
 type RemovedError struct {
 	Index codec.Index
 	Dir   string // directory of the group's log; empty: in memory
+	// Revoked says that a restricted group has removed the node, which did not ask for that. Unless the node was only
+	// away, it has lost its right, and an empty directory does not bring that back.
+	Revoked bool
 }
 
 func (e *RemovedError) Error() string {
+	if e.Revoked {
+		return fmt.Sprintf("%v, at index %d: its right was revoked or has ended, unless it was only away", ErrRemoved, e.Index)
+	}
 	return fmt.Sprintf("%v, at index %d", ErrRemoved, e.Index) + SetAside(e.Dir, true)
 }
 

@@ -11,8 +11,9 @@ import (
 type (
 	// leads tells replay that this node leads in a term from now on. Term 0 ends the leadership.
 	leads struct {
-		term  codec.Term
-		after codec.Index // an entry of this term
+		term   codec.Term
+		after  codec.Index // an entry of this term
+		clocks state.Voters
 	}
 	// execute has a peer's requests. reply is called once, when the leader has taken them, and
 	// must return at once. A client repeats a request that gets lost afterwards.
@@ -71,9 +72,16 @@ func (x *execution) end() {
 }
 
 func (x *execution) leads(m leads) {
+	x.executor.Clocks(m.clocks)
 	x.executor.Lead(m.term, m.after)
 	x.queue, x.early, x.left = nil, nil, nil // clients repeat their requests when the leader changes
 	x.triage.end()
+}
+
+// clocks takes the voters' wall clocks, which the leader reads each second.
+func (x *execution) clocks(v state.Voters) {
+	x.executor.Clocks(v)
+	x.work()
 }
 
 func (x *execution) execute(m execute) {

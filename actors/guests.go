@@ -101,6 +101,8 @@ func (g *guests) enter(tx *state.Tx, peer codec.PeerID) (e entry) {
 		}
 	case invited:
 		e.refusal = fmt.Sprintf("the invitation %s has admitted as many nodes as it may, %d", i.Name, i.Nodes)
+	case i.Name != "" && i.Log != g.ledger.LogID():
+		e.refusal = fmt.Sprintf("the invitation %s has ended with a restore or a recovery; %s", i.Name, notInvited(peer))
 	default:
 		e.refusal = notInvited(peer)
 	}
@@ -127,7 +129,7 @@ func (g *guests) rows(f func(*state.Tx)) error {
 	defer view.Close()
 	return state.Protect(func() error {
 		tx := state.NewTx(view, nil, true)
-		tx.Now = g.state.Now(g.sched.Now())
+		tx.Now = g.state.Latest(g.sched.Now())
 		f(tx)
 		return nil
 	})

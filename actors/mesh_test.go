@@ -209,7 +209,7 @@ func (m *meshMember) Configured() []ConfiguredPeer { return nil }
 
 func (m *meshMember) HearsLog() bool { return false }
 
-func (m *meshMember) Version(codec.PeerID) uint64 { return codec.NewestVersion }
+func (m *meshMember) Version(codec.PeerID) uint64 { return codec.LatestVersion() }
 
 func (m *meshMember) Bonds() (out []codec.PeerID) {
 	for _, o := range m.mesh.members {

@@ -81,7 +81,7 @@ func (n *fakeNetwork) Configured() []ConfiguredPeer { return nil }
 
 func (n *fakeNetwork) HearsLog() bool { return false }
 
-func (n *fakeNetwork) Version(codec.PeerID) uint64 { return codec.NewestVersion }
+func (n *fakeNetwork) Version(codec.PeerID) uint64 { return codec.LatestVersion() }
 
 func (n *fakeNetwork) Know(members []codec.Member) {
 	if n.know != nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
+	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/status"
 )
 
@@ -50,8 +51,8 @@ func (r *raftActor) Publish() {
 	if leading != r.leading {
 		r.leading, r.leadsAfter = leading, v.Last
 		r.dropNote()
-		r.progressAt = time.Time{}                         // tell the group's time soon
-		r.replay.send(leads{term: leading, after: v.Last}) // the last entry is of the new term
+		r.progressAt = time.Time{}                                                     // tell the group's time soon
+		r.replay.send(leads{term: leading, after: v.Last, clocks: r.clocks(v.Config)}) // the last entry is of the new term
 	}
 	at, removed := v.Config.RemovedAt(r.ledger.RaftID())
 	if !removed && r.wasMember && v.role == 0 {
@@ -92,19 +93,37 @@ func (r *raftActor) sendProgress() {
 		p.MachineApplied, p.Digest = v.applied, v.block
 	}
 	own, _ := config.Member(r.ledger.RaftID())
-	timed := *p
-	timed.Time = r.state.Estimate(now)
 	// A voter that has just started may win an election before a leader has told it the time. So other voters pass it on.
 	relays := own.Role == codec.RoleVoter && now.Sub(r.state.LeaderTime()) < relayTime
+	group := r.state.Estimate(now)
 	for _, m := range config.Members {
-		if m.RaftID != r.ledger.RaftID() && !distant(config, own.Role, m) {
-			report := p
-			if r.leading != 0 || relays && r.network.Version(m.Peer) >= codec.RestrictedVersion {
-				report = &timed
-			}
-			r.network.SendRaft(m.Peer, r.ledger.RaftID(), m.RaftID, report, true)
+		if m.RaftID == r.ledger.RaftID() || distant(config, own.Role, m) {
+			continue
+		}
+		report, version := *p, r.network.Version(m.Peer)
+		if r.leading != 0 || relays && version >= codec.RestrictedVersion {
+			report.Time = group
+		}
+		if own.Role == codec.RoleVoter && m.Role == codec.RoleVoter && version >= codec.ClockVersion {
+			report.Clock = state.Wall(now)
+		}
+		r.network.SendRaft(m.Peer, r.ledger.RaftID(), m.RaftID, &report, true)
+	}
+	if r.leading != 0 {
+		r.replay.send(r.clocks(config))
+	}
+}
+
+// clocks returns what the wall clocks of the voters show, as they have reported lately.
+func (r *raftActor) clocks(config codec.Configuration) state.Voters {
+	now := r.sched.Now()
+	clocks := []int64{state.Wall(now)}
+	for id, report := range r.reports {
+		if m, _ := config.Member(id); m.Role == codec.RoleVoter && report.Clock != 0 && now.Sub(report.at) < reportFresh {
+			clocks = append(clocks, report.Clock+int64(now.Sub(report.at)))
 		}
 	}
+	return state.VotersOf(clocks, config.Quorum(), now)
 }
 
 // distant reports whether a node with a role needs no bond with a member.

@@ -81,5 +81,5 @@ func (r *raftActor) leave(index codec.Index) {
 	if err := r.ledger.SetRemoved(index); err != nil {
 		r.log.Warn("the removal is not noted; the next start will hear of it again", "err", err)
 	}
-	r.fail(&RemovedError{Index: index})
+	r.fail(&RemovedError{Index: index, Revoked: r.members().Restricted})
 }

@@ -129,6 +129,10 @@ func (r *replayer) Receive(m any) {
 		r.checkpoints.want(m.at)
 	case replaceState:
 		r.replace(m)
+	case state.Voters:
+		if !r.dead {
+			r.execution.clocks(m)
+		}
 	case waitApplied:
 		r.wait(m)
 	case run:

@@ -70,7 +70,7 @@ func (g *Group) memberStatus(m codec.Member, s *status.Status, raft *raftView, r
 	if s.Restricted && (raft.open || m.Grant != (codec.Grant{})) { // a node that nobody has invited learns no rights
 		out.Right, out.Invitation = m.Right(), m.Grant.Invitation
 		if m.Grant.Ends != 0 {
-			out.Ends = time.Unix(int64(m.Grant.Ends), 0).UTC()
+			out.Ends = time.Unix(int64(m.Grant.Ends), 0).Add(g.cfg.State.Calendar().Offset).Truncate(time.Second).UTC()
 		}
 	}
 	far := distant(raft.members, raft.role, m) // it does not report to this node, or not any more

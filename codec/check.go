@@ -101,6 +101,9 @@ func (m *Refuse) check() error {
 func (m *RaftBatch) check() error { return checkCount("messages", len(m.Messages), MaxRaftBatch) }
 
 func (m *Progress) check() error {
+	if m.Clock < 0 {
+		return errors.New("a clock before 1970")
+	}
 	return errors.Join(checkBlocks(m.Blocks, m.Digest.Block),
 		checkIndex(m.PendingSnapshot, m.RaftApplied, m.MachineApplied))
 }

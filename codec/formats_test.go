@@ -93,9 +93,9 @@ func eachField(visit func(name, key string, optional bool, typ reflect.Type)) {
 	}
 }
 
-// messagesHash is a hash of all messages of NewestVersion: of their fields, and of
+// messagesHash is a hash of all messages of LatestVersion: of their fields, and of
 // the limits of their frames.
-const messagesHash = "ab486fb946f78137d9b82cb3cf919964a11ba493d69d97f747eacf4c9a6fb281"
+const messagesHash = "d37607087fd8d85d421b4d5a8d238da603048e44502d8760a3b5f0d2932fa395"
 
 // A message must not change under one version: nodes of the commit before this one
 // would refuse it.
@@ -109,7 +109,7 @@ func TestMessagesHaveAVersion(t *testing.T) {
 	}
 	slices.Sort(lines)
 	sum := Hash(blake3.Sum256([]byte(strings.Join(lines, ""))))
-	require.Equal(t, messagesHash, sum.String(), "a message has changed: raise NewestVersion, and follow \"Versions\" in FORMATS.md")
+	require.Equal(t, messagesHash, sum.String(), "a message has changed: raise LatestVersion, and follow \"Versions\" in FORMATS.md")
 }
 
 // FORMATS.md has the limits as the code has them.
@@ -121,7 +121,7 @@ func TestFormatsPageLimits(t *testing.T) {
 		"MaxProposals": MaxProposals, "MaxProposal": MaxProposal, "MaxRaftBatch": MaxRaftBatch, "MaxGroups": MaxGroups,
 		"MaxMembers": MaxMembers, "MaxAddrs": MaxAddrs, "MaxAddrBytes": MaxAddrBytes, "MaxVoters": MaxVoters, "MaxRemoved": MaxRemoved,
 		"MaxBefore":     MaxBefore,
-		"NewestVersion": NewestVersion, "MaxKeys": MaxKeys, "MaxInvitationName": MaxInvitationName,
+		"LatestVersion": int(LatestVersion()), "MaxKeys": MaxKeys, "MaxInvitationName": MaxInvitationName,
 	}
 	want := map[string]string{}
 	for name, n := range inCode {

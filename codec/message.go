@@ -42,9 +42,17 @@ type (
 	}
 )
 
-// NewestVersion is the newest version of the protocol that this program speaks.
+// LatestVersion returns the newest version of the protocol that this program speaks.
 // Two peers use the lower of their versions. A changed message needs a new version, and is
 // sent only to peers that speak it: FORMATS.md has the rules and the versions.
+func LatestVersion() uint64 { return ClockVersion }
+
+// ClockVersion is the version from which on voters tell each other their wall clocks.
+const ClockVersion = 6
+
+// NewestVersion is the version that the second release spoke.
+//
+// Deprecated: use LatestVersion.
 const NewestVersion = 5
 
 // RestrictedVersion is the version that members of restricted groups have to speak.
@@ -52,7 +60,7 @@ const RestrictedVersion = 5
 
 // ProtocolVersion is the version that the first release spoke.
 //
-// Deprecated: use NewestVersion.
+// Deprecated: use LatestVersion.
 const ProtocolVersion = 3
 
 // OldestVersion is the oldest version that this program speaks. The log of older programs has
@@ -96,7 +104,8 @@ type (
 		RaftApplied     Index       `cbor:"3,keyasint"`
 		MachineApplied  Index       `cbor:"4,keyasint"`
 		Digest          BlockDigest `cbor:"5,keyasint"`
-		Time            int64       `cbor:"6,keyasint"` // the group's time, in Unix nanoseconds, if the sender leads or passes it on; else 0
+		Time            int64       `cbor:"6,keyasint"`           // the group's time, in Unix nanoseconds, if the sender leads or passes it on; else 0
+		Clock           int64       `cbor:"7,keyasint,omitempty"` // the sender's wall clock, in Unix nanoseconds, from a voter to a voter; else 0
 	}
 )
 

@@ -67,7 +67,8 @@ func New(name string) *Machine {
 type View interface {
 	// Index returns the index of the last log entry that the state holds.
 	Index() codec.Index
-	// Now returns the time by the group's clock, which never goes back.
+	// Now returns the time by the group's clock. It goes back only when a wall clock is corrected that the group had
+	// followed: see docs/guarantees.md.
 	Now() time.Time
 
 	tx() *state.Tx
@@ -82,7 +83,7 @@ type Tx struct{ view }
 type view struct{ t *state.Tx }
 
 func (v view) Index() codec.Index { return v.t.Index }
-func (v view) Now() time.Time     { return v.t.Now }
+func (v view) Now() time.Time     { return v.t.Date() }
 func (v view) tx() *state.Tx      { return v.t }
 
 // NotYet is returned by a function that wants to wait. Its writes are discarded, and it

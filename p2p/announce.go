@@ -129,7 +129,7 @@ func (a *announcer) check() error {
 
 func (a *announcer) announcement(tags []codec.GroupTag, addrs []string, seq uint64) *codec.Announcement {
 	return &codec.Announcement{
-		Peer: a.net.self, Addrs: addrs, Seq: seq, Groups: tags, Version: codec.NewestVersion,
+		Peer: a.net.self, Addrs: addrs, Seq: seq, Groups: tags, Version: codec.LatestVersion(),
 		Tags: a.net.Tags(), Services: a.net.mesh.offers(),
 	}
 }

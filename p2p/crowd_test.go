@@ -18,7 +18,7 @@ import (
 )
 
 func withRole(role codec.Role) *codec.Announcement {
-	return &codec.Announcement{Version: codec.NewestVersion, Groups: []codec.GroupTag{{Group: codec.GroupID{1}, Role: role}}}
+	return &codec.Announcement{Version: codec.LatestVersion(), Groups: []codec.GroupTag{{Group: codec.GroupID{1}, Role: role}}}
 }
 
 // heardOfMany returns a directory that has heard of plain nodes at now.
@@ -67,7 +67,7 @@ func TestCrowdLimitsPlainAnnouncements(t *testing.T) {
 			require.Equal(t, all, taken(m, nil), "%+v", m)
 		}
 		require.InDelta(t, crowdBurst, a.plain.Tokens(), 0, "strangers take nothing from members")
-		require.Equal(t, all, taken(plain, &codec.Announcement{Version: codec.NewestVersion}), "it has opened a group")
+		require.Equal(t, all, taken(plain, &codec.Announcement{Version: codec.LatestVersion()}), "it has opened a group")
 		require.Equal(t, all, taken(plain, serving), "a service ends")
 		require.Equal(t, all, taken(plain, older), "an older program expects them all")
 	})
@@ -106,7 +106,7 @@ func TestPlainAnnouncementsAreRare(t *testing.T) {
 	require.Zero(t, sent(plain, time.Minute))
 	require.Equal(t, 1, sent(plain, 5*time.Minute))
 	require.Equal(t, 10, sent(withRole(codec.RoleVoter), 5*time.Minute))
-	for _, news := range []*codec.Announcement{plain, moved, plain, {Version: codec.NewestVersion}} {
+	for _, news := range []*codec.Announcement{plain, moved, plain, {Version: codec.LatestVersion()}} {
 		require.Equal(t, plainCopies, sent(news, 5*time.Minute), "%+v", news)
 	}
 	d.hear("older", newEntry("older", &codec.Announcement{Version: codec.OldestVersion}, start))

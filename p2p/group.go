@@ -63,7 +63,7 @@ const closeWait = 10 * time.Second
 // OpenGroup opens a group: the node announces it, makes bonds with peers that prove
 // the key, and serves them. The Handler may be called before OpenGroup returns.
 func (n *Net) OpenGroup(cfg GroupConfig) (*Group, error) {
-	return n.openGroup(cfg, versions{oldest: codec.OldestVersion, newest: codec.NewestVersion})
+	return n.openGroup(cfg, versions{oldest: codec.OldestVersion, newest: codec.LatestVersion()})
 }
 
 func (n *Net) openGroup(cfg GroupConfig, speaks versions) (*Group, error) {

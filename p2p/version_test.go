@@ -26,10 +26,10 @@ func speaking(t *testing.T, id byte, v versions, dial ...*member) *member {
 // Two peers use the lower of their newest versions.
 func TestVersionsAgree(t *testing.T) {
 	a := start(t, 1, nil)
-	b := speaking(t, 2, versions{oldest: 1, newest: codec.NewestVersion + 3}, a)
+	b := speaking(t, 2, versions{oldest: 1, newest: codec.LatestVersion() + 3}, a)
 	bonded(t, a, b)
-	require.EqualValues(t, codec.NewestVersion, a.group.Version(b.id()))
-	require.EqualValues(t, codec.NewestVersion, b.group.Version(a.id()))
+	require.EqualValues(t, codec.LatestVersion(), a.group.Version(b.id()))
+	require.EqualValues(t, codec.LatestVersion(), b.group.Version(a.id()))
 	require.Zero(t, a.group.Version(a.id()), "no bond")
 }
 

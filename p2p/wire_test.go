@@ -54,7 +54,7 @@ func wireBond(t *testing.T) (x exchange, key [32]byte, says codec.Proof, proof *
 		group: wireGroup, dialer: peerOf(t, 1), listener: peerOf(t, 2),
 		dialerNonce: wireHash(0xd1), listenerNonce: wireHash(0x12),
 	}
-	says, key = codec.Proof{Log: wireLog, Machine: "kv/1", Version: codec.NewestVersion}, derive(wireKey, bondLabel)
+	says, key = codec.Proof{Log: wireLog, Machine: "kv/1", Version: 5}, derive(wireKey, bondLabel)
 	return x, key, says, &codec.Proof{MAC: x.prove(key, sideDialer, says), Log: says.Log, Machine: says.Machine, Version: says.Version, Oldest: 1}
 }
 

@@ -30,6 +30,8 @@ const (
 	AlertKeyDiffers     = "key-differs"     // a member or configured peer has another group key
 	AlertMachineDiffers = "machine-differs" // a peer runs another state machine
 	AlertVersionDiffers = "version-differs" // a peer has another version of the protocol
+	AlertClockGap       = "clock-gap"       // rows are kept, because it is not known whether days have passed
+	AlertClockDiffers   = "clock-differs"   // this node's wall clock is more than a day off
 	AlertBackupOld      = "backup-old"      // this node has missed a scheduled backup
 	AlertLogDiffers     = "log-differs"     // a peer holds the log of another founding
 )
@@ -39,6 +41,6 @@ func Alerts() []string {
 	return []string{
 		AlertStopped, AlertLogEnded, AlertLogDiffers, AlertLogDispute, AlertStateDiffers, AlertDuplicate, AlertDiskFull, AlertBlocksMissing,
 		AlertNoQuorum, AlertNoLeader, AlertKeyDiffers, AlertMachineDiffers, AlertVersionDiffers, AlertPeerLied, AlertSyncStalled, AlertMemberDown,
-		AlertBackupOld, AlertDiskSlow,
+		AlertClockGap, AlertClockDiffers, AlertBackupOld, AlertDiskSlow,
 	}
 }

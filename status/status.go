@@ -87,6 +87,9 @@ type Status struct {
 	Full   bool        `json:"-"` // less disk space is free than the ledger's reserve
 	SlowAt time.Time   `json:"-"` // when a sync of the disk last took too long; zero: never
 	Alive  time.Time   `json:"-"` // when the group's loop last ran on this node; it stands still if the node hangs
+
+	ClockGap   time.Duration `json:"-"` // a step of the wall clocks by which rows would have expired; 0: there is none
+	ClockAhead time.Duration `json:"-"` // of this node's wall clock, if it differs from the group's by more than a day
 	// Stalled says that the log or the rows have taken no write for 10 s, although one waits. The phase is PhaseReplaying then.
 	Stalled bool `json:"-"`
 }

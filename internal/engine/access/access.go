@@ -112,6 +112,17 @@ func timeUntil(tx *state.Tx, until time.Time) time.Duration {
 	return max(until.Sub(tx.Now), 1)
 }
 
+// date returns the date of a time at which a row expires. The row expires earlier if a gap of the clock has passed.
+func (t table[K, V]) date(tx *state.Tx, k K, until time.Time) time.Time {
+	if until.IsZero() {
+		return until
+	}
+	if expires := tx.Now.Add(tx.Left(t.key(k))); expires.Before(until.Add(-time.Minute)) {
+		until = expires
+	}
+	return until.Add(tx.Offset)
+}
+
 // Invite adds an invitation.
 func Invite(tx *state.Tx, i Invitation) {
 	clearAdmissions(tx, i.Name) // those from before a recovery
@@ -135,10 +146,11 @@ func Taken(tx *state.Tx, log codec.LogID, name string) bool {
 	return found && i.Log == log || slices.ContainsFunc(Tokens(tx, log), func(t Token) bool { return t.Name == name })
 }
 
-// Invitations lists the invitations that are valid in a log, by name.
+// Invitations lists the invitations that are valid in a log, by name. Their Until is a date.
 func Invitations(tx *state.Tx, log codec.LogID) (all []Invitation) {
 	for _, i := range invitations.all(tx, invitations.prefix()) {
 		if i.Log == log {
+			i.Until = invitations.date(tx, i.Name, i.Until)
 			all = append(all, i)
 		}
 	}
@@ -235,11 +247,11 @@ type Return struct {
 	Until  time.Time
 }
 
-// Returns lists the members that left a log, or were removed because they were away, and may join again.
+// Returns lists the members that left a log, or were removed because they were away, and may join again. Their Until is a date.
 func Returns(tx *state.Tx, log codec.LogID) (all []Return) {
 	for peer, r := range returns.all(tx, returns.prefix()) {
 		if r.Log == log {
-			all = append(all, Return{codec.PeerID(peer), r.RaftID, r.Grant, r.Until})
+			all = append(all, Return{codec.PeerID(peer), r.RaftID, r.Grant, returns.date(tx, peer, r.Until)})
 		}
 	}
 	return all

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"slices"
 	"strings"
 
@@ -27,19 +28,32 @@ func AddToken(tx *state.Tx, secret string, t Token) {
 	tokens.set(tx, tokenKey(secret), t, timeUntil(tx, t.Until))
 }
 
-// FindToken returns a token that is valid in a log.
-func FindToken(tx *state.Tx, log codec.LogID, secret string) (t Token, ok bool) {
-	if !strings.HasPrefix(secret, TokenPrefix) {
-		return t, false
+// The reasons for which a token is not valid.
+var (
+	ErrUnknown  = errors.New("the token is unknown, was revoked or has ended")
+	ErrEnded    = errors.New("the token has ended")
+	ErrRestored = errors.New("the token has ended with a restore or a recovery of the group")
+)
+
+// FindToken returns a token that is valid in a log, or else the reason.
+func FindToken(tx *state.Tx, log codec.LogID, secret string) (Token, error) {
+	t, ok := tokens.get(tx, tokenKey(secret))
+	switch {
+	case !ok || !strings.HasPrefix(secret, TokenPrefix):
+		return Token{}, ErrUnknown
+	case t.Log != log:
+		return Token{}, ErrRestored
+	case ended(tx, t.Until):
+		return Token{}, ErrEnded
 	}
-	t, ok = tokens.get(tx, tokenKey(secret))
-	return t, ok && t.Log == log && !ended(tx, t.Until)
+	return t, nil
 }
 
-// Tokens lists the tokens that are valid in a log.
+// Tokens lists the tokens that are valid in a log. Their Until is a date.
 func Tokens(tx *state.Tx, log codec.LogID) (all []Token) {
-	for _, t := range tokens.all(tx, tokens.prefix()) {
+	for key, t := range tokens.all(tx, tokens.prefix()) {
 		if t.Log == log {
+			t.Until = tokens.date(tx, key, t.Until)
 			all = append(all, t)
 		}
 	}
@@ -59,7 +73,7 @@ func DropToken(tx *state.Tx, name string) (found bool) {
 
 // Record adds an entry to the record of changes.
 func Record(tx *state.Tx, by codec.PeerID, token, what string) {
-	changes.set(tx, changeKey{tx.Now, string(by)}, status.AccessChange{At: tx.Now, By: by, Token: token, What: what}, keepChanges)
+	changes.set(tx, changeKey{tx.Now, string(by)}, status.AccessChange{At: tx.Date(), By: by, Token: token, What: what}, keepChanges)
 }
 
 // Changes returns the newest entries of the record, at most limit, oldest first.

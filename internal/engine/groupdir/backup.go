@@ -24,7 +24,7 @@ const (
 
 // Backup writes the state as it is now. about returns a description of it, which ReadBackup returns. An error
 // before that call means that nothing was written.
-func (m *Member) Backup(ctx context.Context, w io.Writer, about func(state.Position) any) error {
+func (m *Member) Backup(ctx context.Context, w io.Writer, about func(*state.View) any) error {
 	ctx, cancel := context.WithTimeout(ctx, sealTime)
 	defer cancel()
 	for {
@@ -34,7 +34,7 @@ func (m *Member) Backup(ctx context.Context, w io.Writer, about func(state.Posit
 		}
 		origin, err := OriginOf(m.Ledger, view.At)
 		if err == nil {
-			err = export(w, about(view.At), view, origin)
+			err = export(w, about(view), view, origin)
 			view.Close()
 			return err
 		}

@@ -12,14 +12,15 @@ import (
 
 // commit has what a list of entries changes.
 type commit struct {
-	at      Position // after them
-	schemas schemas
-	writes  []Write
-	results []Outcome
-	changes []change
-	bulk    bool // changes lacks some of them
-	now     time.Time
-	out     func(Outcome)
+	at       Position // after them
+	schemas  schemas
+	calendar Calendar
+	writes   []Write
+	results  []Outcome
+	changes  []change
+	bulk     bool // changes lacks some of them
+	now      time.Time
+	out      func(Outcome)
 
 	once    sync.Once
 	written atomic.Bool
@@ -70,7 +71,7 @@ func (s *State) Begin(now time.Time, entries []codec.Entry, out func(Outcome)) (
 		c.writes = append(c.writes, Write{OpSet, sessionKey(id), session.append(nil)})
 	}
 	clear(s.touched)
-	c.at, c.schemas = s.at, s.schemas
+	c.at, c.schemas, c.calendar = s.at, s.schemas, s.calendar
 	c.writes = append(c.writes, Write{OpSet, []byte{appliedKey}, s.at.append(nil)})
 	err = s.Finish()
 	s.running = c
@@ -113,7 +114,7 @@ func (s *State) renew(c *commit) error {
 	if err != nil {
 		return err
 	}
-	view := &View{Rows: snapshot, At: c.at, schemas: c.schemas, snapshot: snapshot}
+	view := &View{Rows: snapshot, At: c.at, Calendar: c.calendar, schemas: c.schemas, snapshot: snapshot}
 	view.uses.Store(1)
 	s.mu.Lock()
 	old := s.view
@@ -188,6 +189,7 @@ func (s *State) command(to *commit, e *codec.Entry, c codec.Command) {
 		}
 	}
 	s.schemas.apply(s.at.Version, x.Writes)
+	s.calendar.apply(x.Writes)
 	if !to.bulk {
 		change := changeOf(s.at.Version, x.Writes)
 		change.index = e.Index

@@ -42,13 +42,11 @@ func (m *Machines) Logger() *slog.Logger { return cmp.Or(m.Log, slog.Default()) 
 // Begin returns a transaction on the present state, and the view that it uses. It records what it
 // reads in reads, unless that is nil. Close the view after the transaction.
 func Begin(b Backend, readOnly bool, reads *Reads) (*Tx, *View, error) {
-	view, now, err := b.State().viewAt(b.Now())
+	tx, view, err := b.State().begin(b.Now(), reads, readOnly)
 	if err != nil {
 		return nil, nil, err
 	}
-	tx := NewTx(view, reads, readOnly)
-	tx.Index, tx.Now, tx.Machines = view.At.Index, now, b.Machines().Names
-	tx.local, tx.state = b.Machines(), b.State()
+	tx.Machines, tx.local = b.Machines().Names, b.Machines()
 	if readOnly && reads != nil {
 		reads.compared = &tx.Compared
 	}
@@ -64,7 +62,7 @@ func (t *Tx) LeastToken() uint64 {
 	if t.state == nil || t.state.Recovered == nil || !t.state.Recovered() {
 		return 0
 	}
-	return uint64(max(t.Now.UnixMicro(), 0))
+	return uint64(max(t.Date().UnixMicro(), 0))
 }
 
 // KeysAfter returns the keys from <= key < to that entries after an index have written, in order. Some may have been written
@@ -83,7 +81,7 @@ func (t *Tx) Reads() *Reads { return t.reads }
 // Changes reports whether the transaction writes something that another one has read. It may be called after End.
 func (t *Tx) Changes(reads *Reads) bool {
 	reads.order()
-	c := changeOf(0, t.writes(0))
+	c := changeOf(0, t.writes())
 	return c.hits(reads)
 }
 

@@ -37,6 +37,7 @@ type Batch struct {
 	hints     hints
 	changes   []change
 	schemas   schemas // without rows if pending entries change them
+	calendar  Calendar
 	hash      Hash
 	buf       []byte
 	payload   []byte // scratch
@@ -58,7 +59,8 @@ type job struct {
 	expired bool // its session is unknown
 	expiry  bool // deletes rows that have expired
 	room    Room
-	noRoom  bool // it has run, and room has not admitted its entry
+	noRoom  bool      // it has run, and room has not admitted its entry
+	note    *Calendar // notes the time in the log, and this calendar if it is new
 
 	// Set by reservations.
 	ticket uint64 // 0: it has not waited
@@ -93,6 +95,8 @@ func (b *Batch) Run(over func() bool) bool {
 			b.done = append(b.done, pending{command: codec.AppendCommand(nil, j.command)})
 		case j.expired:
 			b.finish(j, Entry{Result: ResultExpired})
+		case j.note != nil:
+			b.finish(j, Entry{Writes: b.calendar.change(*j.note)})
 		case j.expiry:
 			var e Entry
 			err := Protect(func() error {
@@ -185,7 +189,7 @@ func (b *Batch) request(j *job) bool {
 			b.finish(j, Entry{Result: ResultConflict})
 		} else if !b.block(j, q.Reserve, q.Writes, ResultConflict) {
 			b.reserved.end(j.command.Session, &q)
-			b.finish(j, Entry{Writes: expireAt(q.Writes, b.now)})
+			b.finish(j, Entry{Writes: expireAt(q.Writes, b.now, b.calendar)})
 		}
 		return true
 	}
@@ -207,7 +211,7 @@ func (b *Batch) request(j *job) bool {
 	}
 	tx := NewTx(b.ahead.over(b.view), nil, false)
 	tx.Index, tx.Now, tx.hints, tx.schemas = b.view.At.Index, time.Unix(0, b.now).UTC(), b.hints, b.schemas.rows
-	tx.lines, tx.caller, tx.Exact, tx.state = b.lines, j.from, true, b.state
+	tx.lines, tx.caller, tx.Exact, tx.state, tx.Offset = b.lines, j.from, true, b.state, b.calendar.Offset
 	b.tx = tx
 	b.mu.Unlock()
 	result, answer := func() (Result, []byte) {
@@ -221,7 +225,7 @@ func (b *Batch) request(j *job) bool {
 	b.tx = nil
 	e := Entry{Result: result, Answer: answer}
 	if result == ResultOK {
-		e.Writes = tx.writes(b.now)
+		e.Writes = expireAt(tx.writes(), b.now, b.calendar)
 		if err := b.forbidden(j.from, e.Writes); err != nil {
 			e = rejection(err)
 		}
@@ -283,6 +287,7 @@ func (b *Batch) finish(j *job, e Entry) {
 	b.schemas.ahead(&d.change)
 	b.ahead.apply(e.Writes, b.version)
 	b.hints.written(e.Writes)
+	b.calendar.apply(e.Writes)
 	b.changes = append(b.changes, d.change)
 	b.done = append(b.done, d)
 }

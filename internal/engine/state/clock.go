@@ -1,27 +1,76 @@
 package state
 
 import (
+	"slices"
 	"time"
 
 	"github.com/logmesh/logmesh/codec"
 )
 
+// The group's time counts the time that passes, in nanoseconds. Rows expire by it. It begins at the Unix time, goes on by
+// monotonic clocks, and never goes back. Wall clocks count only for the time in which no voter ran, and only if that is
+// shorter than doubtTime or a majority of the voters agrees. Other steps of wall clocks move the Calendar instead.
+
+// Voters is what the wall clocks of the voters show.
+type Voters struct {
+	Time   int64     // a majority of the clocks has reached it, in Unix nanoseconds, …
+	Local  time.Time // … when this node's clock showed this; zero: no majority has told its clocks
+	Agreed bool      // a majority of at least two clocks differs by less than doubtTime from Time
+}
+
+// VotersOf returns what the clocks of some of a group's voters show, in Unix nanoseconds. It sorts them.
+func VotersOf(clocks []int64, quorum int, local time.Time) Voters {
+	if len(clocks) < quorum {
+		return Voters{}
+	}
+	slices.Sort(clocks)
+	v, near := Voters{Time: min(max(clocks[len(clocks)-quorum], firstWall), lastWall), Local: local}, 0
+	for _, c := range clocks {
+		if time.Duration(c-v.Time).Abs() <= doubtTime {
+			near++
+		}
+	}
+	v.Agreed = near >= max(quorum, 2)
+	return v
+}
+
+// The range of wall clocks, in Unix nanoseconds: from 1970 to 2191. So sums with lifetimes do not overflow soon.
+const (
+	firstWall = 1e9
+	lastWall  = 7e18
+)
+
+// Wall returns the wall clock in a time, in Unix nanoseconds.
+func Wall(local time.Time) int64 {
+	if s := local.Unix(); s < firstWall/1e9 || s >= lastWall/1e9 {
+		return min(max(s, firstWall/1e9), lastWall/1e9) * 1e9
+	}
+	return local.UnixNano()
+}
+
 // leaderClock makes the group's time while this node leads. It continues from the last
-// entry, so that it never goes back, and approaches this node's clock by one percent. So a
-// lease lasts nearly as long as its holder expects, whichever node leads.
+// entry, and approaches the voters' clocks by one percent. So a lease lasts nearly as long as
+// its holder expects, whichever node leads.
 type leaderClock struct {
 	group int64     // the group's time, in Unix nanoseconds, …
 	local time.Time // … when this node's clock showed this; zero: not used yet
 	hold  time.Time // rows do not expire before
 	led   time.Time // when an earlier leadership of this node last used its clock; zero: never
+
+	voters  Voters
+	watched bool  // the leader is told the voters' clocks, so it notes the time in the log
+	stopped bool  // this leadership has ended a time in which no voter ran
+	owed    bool  // the group's time has jumped, and no entry has that yet
+	noted   int64 // the group's time of the last note
 }
 
 // next returns the clock of the next leadership.
 func (c *leaderClock) next() leaderClock {
+	next := leaderClock{led: c.local, voters: c.voters, watched: c.watched}
 	if c.local.IsZero() {
-		return leaderClock{led: c.led}
+		next.led = c.led
 	}
-	return leaderClock{led: c.local}
+	return next
 }
 
 const (
@@ -30,23 +79,27 @@ const (
 	// holdTime is how long rows do not expire after a longer time: their owners get the time
 	// to renew them.
 	holdTime = 10 * time.Second
+	// doubtTime is the longest step of wall clocks that is believed without a witness.
+	doubtTime = 24 * time.Hour
+	// noteEvery is the longest time without an entry. So the next start can tell an idle group from one that was down.
+	noteEvery = time.Hour
+	// noteRetry is the time after which a note is repeated that the log may have refused.
+	noteRetry = time.Second
 )
 
-func (c *leaderClock) now(s *State, local time.Time) int64 {
-	own := local.UnixNano()
+// wall returns what the voters' clocks show, or else this node's.
+func (c *leaderClock) wall(local time.Time) int64 {
+	if c.voters.Local.IsZero() {
+		return Wall(local)
+	}
+	return c.voters.Time + int64(local.Sub(c.voters.Local))
+}
+
+// now returns the group's time.
+func (c *leaderClock) now(s *State, calendar Calendar, local time.Time) int64 {
+	own := c.wall(local) - int64(calendar.Offset)
 	if c.local.IsZero() {
-		c.group, c.local = s.Estimate(local), local
-		heard, first := s.LeaderTime(), c.group == 0
-		if !heard.IsZero() && c.led.After(heard) { // a leader tells itself nothing
-			heard = c.led
-		}
-		stopped := heard.IsZero() && time.Duration(own-c.group) > maxGap // nobody knows for how long
-		if stopped {
-			c.group = own
-		}
-		if !first && (stopped || !heard.IsZero() && local.Sub(heard) > maxGap) {
-			c.hold = local.Add(holdTime)
-		}
+		c.begin(s, own, local)
 	}
 	if passed := int64(local.Sub(c.local)); passed > 0 {
 		c.group += passed
@@ -54,6 +107,38 @@ func (c *leaderClock) now(s *State, local time.Time) int64 {
 		c.local = local
 	}
 	return c.group
+}
+
+// begin sets the clock at the beginning of a leadership. own is the group's time by the wall clocks.
+func (c *leaderClock) begin(s *State, own int64, local time.Time) {
+	c.group, c.local = s.Estimate(local), local
+	heard, first := s.LeaderTime(), c.group == 0
+	if c.led.After(heard) { // a leader tells itself nothing
+		heard = c.led
+	}
+	gap := time.Duration(own - c.group)
+	c.stopped = heard.IsZero() && gap > maxGap
+	if first || c.stopped && (gap <= doubtTime || c.voters.Agreed) {
+		c.group, c.owed = own, !first
+	}
+	if !first && (c.stopped || !heard.IsZero() && local.Sub(heard) > maxGap) {
+		c.hold = local.Add(holdTime)
+	}
+	s.leads(c.group, local)
+}
+
+// note returns the calendar for an entry that the leader should write now, if there is one. last is the time of the newest
+// entry. Call now before.
+func (c *leaderClock) note(calendar Calendar, last int64, local time.Time) (next Calendar, due bool) {
+	if !c.watched || c.group-c.noted < int64(noteRetry) {
+		return calendar, false
+	}
+	step := time.Duration(c.wall(local)-c.group) - calendar.Offset
+	if next = calendar; !c.voters.Local.IsZero() || c.stopped || step < 0 && calendar.Gap > 0 {
+		next = calendar.after(step, c.group)
+	}
+	idle := last != 0 && c.group-max(last, c.noted) >= int64(noteEvery)
+	return next, next != calendar || c.owed || idle
 }
 
 // holds reports whether rows do not expire yet.

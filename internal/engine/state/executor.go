@@ -39,13 +39,14 @@ type Executor struct {
 	term  codec.Term  // of the present leadership; 0: none
 	after codec.Index // an entry of this term. It must be applied before the first request
 
-	pending []pending // entries that are not applied yet, in the log's order
-	ahead   layer     // their writes
-	open    map[request]bool
-	hints   hints // about the state after them
-	size    int   // of the pending entries, in bytes
-	hash    Hash
-	version uint64 // of the state after them
+	pending  []pending // entries that are not applied yet, in the log's order
+	ahead    layer     // their writes
+	open     map[request]bool
+	hints    hints    // about the state after them
+	calendar Calendar // after them
+	size     int      // of the pending entries, in bytes
+	hash     Hash
+	version  uint64 // of the state after them
 
 	reserved *reservations
 	clock    leaderClock
@@ -92,7 +93,7 @@ func (x *Executor) reset() {
 	x.reserved = new(reservations)
 	x.due, x.expired = 1, string([]byte{expiryKeys})
 	x.pending, x.size, x.ahead, x.open, x.hints = nil, 0, newLayer(), map[request]bool{}, hints{}
-	x.hash, x.version = x.state.at.Hash, x.state.at.Version
+	x.hash, x.version, x.calendar = x.state.at.Hash, x.state.at.Version, x.state.calendar
 }
 
 // Term returns the term of the leadership, or 0.
@@ -167,6 +168,13 @@ func (x *Executor) Add(b *Batch, from codec.PeerID, commands [][]byte) bool {
 	return true
 }
 
+// groupCommand is the envelope of the entries that the leader itself writes.
+var groupCommand = codec.Command{Session: GroupSession, Seq: 1, Low: 1}
+
+// Clocks takes notice of the voters' wall clocks. Call it before Lead, and each second while this node leads: an executor
+// that is told them follows their steps, and notes the time in the log of an idle group.
+func (x *Executor) Clocks(v Voters) { x.clock.voters, x.clock.watched = v, true }
+
 // Begin returns a new batch, which has to run before the next one begins. If rows have
 // expired, the batch deletes them. local is this node's clock.
 func (x *Executor) Begin(local time.Time) (*Batch, error) {
@@ -174,18 +182,22 @@ func (x *Executor) Begin(local time.Time) (*Batch, error) {
 	if err != nil {
 		return nil, err
 	}
-	now := x.clock.now(x.state, local)
+	now := x.clock.now(x.state, x.calendar, local)
 	b := &Batch{
 		state: x.state, procedures: x.procedures, operator: x.Operator, view: view, ahead: x.ahead.copy(), hints: maps.Clone(x.hints), now: now, lines: x.lines, open: x.open,
 		reserved: x.reserved, jobs: x.reserved.unblock(now),
-		base: x.hash, hash: x.hash, version: x.version, expired: x.expired, schemas: view.schemas,
+		base: x.hash, hash: x.hash, version: x.version, expired: x.expired, schemas: view.schemas, calendar: x.calendar,
 	}
 	for i := range x.pending {
 		b.changes = append(b.changes, x.pending[i].change)
 		b.schemas.ahead(&x.pending[i].change)
 	}
+	if next, due := x.clock.note(x.calendar, x.state.at.Time, local); due {
+		x.clock.owed, x.clock.noted = false, now
+		b.jobs = slices.Insert(b.jobs, 0, job{note: new(next), command: groupCommand})
+	}
 	if x.due != 0 && x.due <= now && !x.clock.holds(local) {
-		b.jobs = append(b.jobs, job{expiry: true, command: codec.Command{Session: GroupSession, Seq: 1, Low: 1}})
+		b.jobs = append(b.jobs, job{expiry: true, command: groupCommand})
 	}
 	return b, nil
 }
@@ -194,10 +206,13 @@ func (x *Executor) Begin(local time.Time) (*Batch, error) {
 // nothing of this will happen.
 func (x *Executor) Due(local time.Time) (time.Duration, bool) {
 	unblock, waits := x.reserved.due()
-	if x.term == 0 || x.due == 0 && !waits {
+	if x.term == 0 {
 		return 0, false
 	}
-	now, d := x.clock.now(x.state, local), time.Duration(math.MaxInt64)
+	now, d := x.clock.now(x.state, x.calendar, local), time.Duration(math.MaxInt64)
+	if _, due := x.clock.note(x.calendar, x.state.at.Time, local); due || x.due == 0 && !waits {
+		return 0, due
+	}
 	if x.due != 0 {
 		d = time.Duration(x.due - now)
 		if x.clock.holds(local) {
@@ -247,6 +262,7 @@ func (x *Executor) add(p pending) {
 	x.size += len(p.command)
 	x.hash, x.version = p.hash, p.version
 	x.ahead.apply(p.writes, p.version)
+	x.calendar.apply(p.writes)
 	x.open[p.request] = true
 }
 

@@ -94,14 +94,12 @@ func (t *Tx) Forget(f Fact, id codec.RaftID) { t.Delete(f.key(id)) }
 // Request returns the request that makes the writes of f, unless something that f has read changes before. local is this
 // node's clock.
 func (s *State) Request(local time.Time, f func(*Tx)) (request []byte, err error) {
-	view, now, err := s.viewAt(local)
+	tx, view, err := s.begin(local, new(Reads), false)
 	if err != nil {
 		return nil, err
 	}
 	defer view.Close()
 	err = Protect(func() error {
-		tx := NewTx(view, new(Reads), false)
-		tx.Now = now
 		f(tx)
 		request = tx.Request(view.At.Version)
 		return tx.Err()

@@ -71,7 +71,7 @@ func TestGoldenRows(t *testing.T) {
 	client := session{nonce: [codec.OpenNonce]byte{1, 2}, last: 300, low: 5}
 	client.end(7, 5)
 	at, origin := goldenPosition(), goldenOrigin()
-	page, err := origin.page()
+	page, err := origin.Page()
 	require.NoError(t, err)
 	file := golden.Check(t, "rows.txt", "The other parts of rows.", []golden.Vector{
 		golden.Of("version", "key "+VersionKey, AppendVersion(nil, Version)),

@@ -35,6 +35,7 @@ type State struct {
 	buf      []byte
 	touched  map[codec.SessionID]*session
 	schemas  schemas
+	calendar Calendar
 	running  *commit // see Begin
 	spare    *commit // for the next Begin
 
@@ -44,12 +45,15 @@ type State struct {
 	waits  waits
 	clock  clock
 	closed bool
+
+	overdue overdue
 }
 
 // View is the state at one position. It holds resources until Close.
 type View struct {
 	Rows
-	At Position
+	At       Position
+	Calendar Calendar
 
 	schemas  schemas
 	snapshot Snapshot
@@ -89,7 +93,7 @@ func Open(store Store) (*State, error) {
 	if err := s.load(store); err != nil {
 		return nil, err
 	}
-	if err := s.renew(&commit{at: s.at, schemas: s.schemas}); err != nil {
+	if err := s.renew(&commit{at: s.at, schemas: s.schemas, calendar: s.calendar}); err != nil {
 		return nil, fmt.Errorf("open the state: %w", err)
 	}
 	s.recent = recent{after: s.at.Version, from: s.at.Index}
@@ -101,6 +105,7 @@ func Open(store Store) (*State, error) {
 func (s *State) load(store Store) error {
 	var at Position
 	var origin *Origin
+	var calendar Calendar
 	all, described := sessions{}, schemas{}
 	rows, err := store.Snapshot()
 	if err == nil {
@@ -113,7 +118,7 @@ func (s *State) load(store Store) error {
 					return fmt.Errorf("the log at the position: %w", err)
 				}
 			}
-			described = loadSchemas(rows, at.Version)
+			described, calendar = loadSchemas(rows, at.Version), calendarIn(rows)
 			return all.load(rows)
 		})
 		err = errors.Join(err, rows.Close())
@@ -124,7 +129,7 @@ func (s *State) load(store Store) error {
 	s.mu.Lock()
 	s.store = store
 	s.mu.Unlock()
-	s.at, s.sessions, s.origin, s.schemas = at, all, origin, described
+	s.at, s.sessions, s.origin, s.schemas, s.calendar = at, all, origin, described, calendar
 	return nil
 }
 
@@ -139,7 +144,7 @@ func (s *State) Replace(now time.Time, store Store) (old Store, err error) {
 	if err := s.load(store); err != nil {
 		return nil, err
 	}
-	return old, s.renew(&commit{at: s.at, schemas: s.schemas, now: now, bulk: true})
+	return old, s.renew(&commit{at: s.at, schemas: s.schemas, calendar: s.calendar, now: now, bulk: true})
 }
 
 // Origin returns what the log needs to fit the state, if the state comes from a checkpoint and
@@ -263,62 +268,6 @@ func (s *State) use() (*View, error) {
 	}
 	s.view.uses.Add(1)
 	return s.view, nil
-}
-
-// Now returns the group's time for this node's clock. Any goroutine may call it.
-func (s *State) Now(local time.Time) time.Time {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.now(local)
-}
-
-// Heard takes notice of the group's time on another voter, in Unix nanoseconds, which had applied the entries up to an
-// index. Without it, a node that has started since the last entry does not know how old that is. A time far ahead of this
-// node's clock is ignored. Any goroutine may call it.
-func (s *State) Heard(group int64, applied codec.Index, local time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if group == 0 || group > local.Add(maxGap).UnixNano() {
-		return
-	}
-	s.clock.fromLeader = local
-	if group > s.clock.now(local) && applied >= s.clock.index {
-		s.clock.set(group, applied, local)
-	}
-}
-
-// LeaderTime returns when a leader last sent the group's time, or zero if none has since the start.
-func (s *State) LeaderTime() time.Time {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.clock.fromLeader
-}
-
-// Estimate returns the group's time, in Unix nanoseconds, as the newest entry and the leader told it. Unlike
-// Now, it can go back, and it stands still from the start until one of them has come. Any goroutine may call
-// it.
-func (s *State) Estimate(local time.Time) int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.clock.now(local)
-}
-
-// viewAt returns the present state, and the group's time for this node's clock.
-func (s *State) viewAt(local time.Time) (*View, time.Time, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	view, err := s.use()
-	return view, s.now(local), err
-}
-
-// now returns the group's time, which never goes back. The caller holds the lock.
-func (s *State) now(local time.Time) time.Time {
-	now := s.clock.now(local)
-	if s.clock.local.IsZero() { // no entry has come since the start
-		now = max(now, local.UnixNano())
-	}
-	s.clock.shown = max(s.clock.shown, now)
-	return time.Unix(0, s.clock.shown).UTC()
 }
 
 // OnChange calls wake once when something in reads has changed after a version, or when

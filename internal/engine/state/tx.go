@@ -12,8 +12,9 @@ import (
 // Tx is a transaction: rows as they were at one moment, its own writes over them, and what
 // it has read. One goroutine at a time uses it.
 type Tx struct {
-	Index codec.Index // of the last entry that it can see
-	Now   time.Time
+	Index  codec.Index   // of the last entry that it can see
+	Now    time.Time     // the group's time, by which rows expire
+	Offset time.Duration // see Date
 
 	// Machines has the names of the machines that this node runs in the group. Nil: unknown.
 	Machines map[string]bool
@@ -45,7 +46,7 @@ type Tx struct {
 	lines  *lines       // nil: the transaction does not run on the leader
 	caller codec.PeerID // the node that has called the procedure
 	local  *Machines    // of this node; nil: the transaction runs on the leader
-	state  *State       // nil: the transaction is the group's own
+	state  *State       // nil: the transaction was made by NewTx alone
 }
 
 // MaxWrites limits the writes of a transaction, in bytes: 1 MiB, and some room for a key.
@@ -64,6 +65,9 @@ func NewTx(rows Rows, reads *Reads, readOnly bool) *Tx {
 	}
 	return tx
 }
+
+// Date returns the time as the voters' wall clocks show it.
+func (t *Tx) Date() time.Time { return t.Now.Add(t.Offset) }
 
 // End makes all further use of the transaction fail. Any goroutine may call it.
 func (t *Tx) End() { t.over.Store(true) }
@@ -213,8 +217,8 @@ func (t *Tx) wrote(key string) bool {
 // Written reports whether the transaction has written anything.
 func (t *Tx) Written() bool { return t.size > 0 }
 
-// writes returns the transaction's writes. If now is not 0, expiry times become absolute.
-func (t *Tx) writes(now int64) []Write {
+// writes returns the transaction's writes. Their expiry times are durations.
+func (t *Tx) writes() []Write {
 	list := make([]Write, 0, len(t.own.clears)+t.own.rows.Len())
 	for _, c := range t.own.clears {
 		list = append(list, Write{OpClear, []byte(c.from), []byte(c.to)})
@@ -227,18 +231,15 @@ func (t *Tx) writes(now int64) []Write {
 		}
 		return true
 	})
-	return expireAt(list, now)
+	return list
 }
 
 // expireAt replaces the durations in writes by times.
-func expireAt(writes []Write, now int64) []Write {
-	if now == 0 {
-		return writes
-	}
+func expireAt(writes []Write, now int64, c Calendar) []Write {
 	for i := range writes {
 		if w := &writes[i]; w.Op == OpSet && w.Value[0] != 0 {
 			d, data := parseValue(w.Value)
-			expires := now + d
+			expires := c.marked(now + d)
 			if expires < 0 { // after the year 2262: never
 				expires = 0
 			}
@@ -250,7 +251,7 @@ func expireAt(writes []Write, now int64) []Write {
 
 // Request returns the transaction as an encoded Update for the leader.
 func (t *Tx) Request(version uint64) []byte {
-	q := &Request{Version: version, Reads: *t.reads, Reserve: t.Reserve, Writes: t.writes(0)}
+	q := &Request{Version: version, Reads: *t.reads, Reserve: t.Reserve, Writes: t.writes()}
 	b := q.Append(nil)
 	if over := len(b) - codec.MaxCommand; over > 0 {
 		q.Reads.join(len(b) - len((&Request{Version: version, Reserve: t.Reserve, Writes: q.Writes}).Append(nil)) - over)

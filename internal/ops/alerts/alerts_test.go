@@ -77,6 +77,9 @@ func TestEveryAlert(t *testing.T) {
 		{Peer: "e", At: now, Known: true, Err: p2p.ErrWrongKey},
 		{Peer: "f", At: now, Err: &p2p.DuplicateError{}},
 	}, now)...)
+	all = append(all, backupProblems(&status.Backups{Every: time.Hour, Last: "file", Age: 2 * time.Hour})...)
+	all = append(all, backupProblems(&status.Backups{Every: time.Hour, Last: "file", Age: 119 * time.Minute, Error: "once"})...)
+	all = append(all, clockProblems(&status.Status{Phase: status.PhaseOnline, Leader: "me", ClockGap: 48 * time.Hour, ClockAhead: -48 * time.Hour})...)
 	var ids []string
 	for _, a := range all {
 		require.NotEmpty(t, a.text)

@@ -21,6 +21,7 @@ const (
 	stalledHold    = 2 * time.Second  // a process that was suspended looks stalled for a moment
 	stalledAfter   = 30 * time.Second // without a stored block
 	noBackupHold   = time.Minute      // a new node catches up first
+	clockHold      = 10 * time.Second // the leader follows the clocks of the voters sooner
 	slowDiskShown  = time.Minute      // after a slow sync
 	lieShown       = 10 * time.Minute // after the catch-up in which a peer lied
 	refusalShown   = 10 * time.Minute // a peer that is still there is asked again sooner
@@ -116,6 +117,22 @@ func backupProblems(b *status.Backups) []problem {
 		return []problem{{id: status.AlertBackupOld, hold: min(b.Every, noBackupHold), text: fmt.Sprintf("%s has no backup of this group: %s", b.Dir, why)}}
 	}
 	return nil
+}
+
+// clockProblems returns the doubts about wall clocks.
+func clockProblems(s *status.Status) (out []problem) {
+	days := func(d time.Duration) string { return fmt.Sprintf("%.1f days", d.Abs().Hours()/24) }
+	if s.ClockGap != 0 {
+		out = append(out, problem{id: status.AlertClockGap, text: "the clock has jumped ahead by " + days(s.ClockGap) +
+			", and keys, tokens or jobs whose time would have come are kept. If the time has passed, run `logmesh clock confirm`; " +
+			"if the clock is wrong, set it; if it was wrong before, add --corrected"})
+	}
+	if s.ClockAhead != 0 && s.Phase == status.PhaseOnline && s.Leader != "" {
+		out = append(out, problem{id: status.AlertClockDiffers, hold: clockHold, text: fmt.Sprintf(
+			"the clock of this node is %s %s that of the group: set it; if it is right, run `logmesh clock confirm --corrected`",
+			days(s.ClockAhead), map[bool]string{true: "ahead of", false: "behind"}[s.ClockAhead > 0])})
+	}
+	return out
 }
 
 // memberDown returns the reason why a member is not connected, and a remedy that works now.

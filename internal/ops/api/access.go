@@ -24,7 +24,9 @@ type AccessControl interface {
 	RevokeNodes(ctx context.Context, invitation string) error
 	NewToken(ctx context.Context, name string, r logmesh.Right, lasts time.Duration) (string, error)
 	TokenRight(secret string) (name string, r logmesh.Right, ok bool)
+	CheckToken(ctx context.Context, secret string) (name string, r logmesh.Right, err error)
 	KeyStatus(ctx context.Context) logmesh.KeyStatus
+	ConfirmClock(ctx context.Context, passed bool) error
 }
 
 // AccessRequest is the body of a POST to /v1/access/….

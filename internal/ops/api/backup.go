@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -49,18 +48,12 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request, _ []byte) error 
 
 // backupOf returns the kind of backup that a request asks for, and how long the node may wait before it begins.
 func (s *Server) backupOf(r *http.Request) (write func(context.Context, io.Writer) (logmesh.Backup, error), timeout time.Duration, err error) {
-	for name := range r.URL.Query() { // others may be there to get past a cache
-		if name != "confirm" && strings.Contains(strings.ToLower(name), "conf") {
-			return nil, 0, fail(CodeBadRequest, "ask for a confirmed backup with confirm=true", "unknown parameter %q", name)
-		}
+	confirm, err := boolOf(r, "confirm")
+	if err != nil {
+		return nil, 0, err
 	}
-	switch confirm := r.URL.Query()["confirm"]; {
-	case len(confirm) == 0 || slices.Equal(confirm, []string{"false"}):
-		write = s.node.Backup
-	case slices.Equal(confirm, []string{"true"}):
+	if write = s.node.Backup; confirm {
 		write = s.node.BackupConfirmed
-	default:
-		return nil, 0, fail(CodeBadRequest, "", "confirm must be true or false")
 	}
 	timeout, err = durationOf(r, "timeout", defaultTimeout, 1, maxTimeout)
 	return write, timeout, err

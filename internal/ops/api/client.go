@@ -40,6 +40,7 @@ type NodeFile struct {
 	API      string   `json:"api"`                  // host:port, unix:PATH, or https://host:port
 	Instance string   `json:"instance,omitempty"`   // secret: the API proves with it that this run answers
 	Token    string   `json:"token_file,omitempty"` // absolute path of the file with the API's token
+	Owner    bool     `json:"owner,omitempty"`      // a client that can read this file needs no token
 	PID      int      `json:"pid"`                  // of the process
 	Ticket   string   `json:"ticket"`               // without the key
 }
@@ -350,6 +351,9 @@ func cause(err error) string {
 // statusError returns the error of an answer whose status is not 200.
 func (c *Client) statusError(r request, resp *http.Response, body []byte) error {
 	if e := new(Error); json.Unmarshal(body, e) == nil && e.Code != "" && e.Message != "" {
+		if e.Code == CodeUnauthorized && c.token != "" && c.instance != "" {
+			e.Hint += "; on the node's host, --data needs no token: leave out --token-file"
+		}
 		return e
 	}
 	switch failure := c.addr.ProxyFailure(resp, body); {

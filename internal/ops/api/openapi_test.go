@@ -50,7 +50,7 @@ func TestSchemasAreTheTypes(t *testing.T) {
 	for _, of := range []reflect.Type{
 		reflect.TypeFor[logmesh.Status](), reflect.TypeFor[logmesh.Membership](), reflect.TypeFor[logmesh.Event](), reflect.TypeFor[api.Picture](),
 		reflect.TypeFor[api.Syncs](), reflect.TypeFor[api.Peers](), reflect.TypeFor[api.Support](), reflect.TypeFor[api.Page](), reflect.TypeFor[api.Items](), reflect.TypeFor[api.Tables](), reflect.TypeFor[api.Rows](), reflect.TypeFor[api.Records](), reflect.TypeFor[api.Called](), reflect.TypeFor[api.Moment](), reflect.TypeFor[api.WatchTicket](), reflect.TypeFor[api.Transaction](), reflect.TypeFor[api.Written](),
-		reflect.TypeFor[api.Error](), reflect.TypeFor[api.MemberChange](), reflect.TypeFor[logmesh.Access](), reflect.TypeFor[api.AccessRequest](), reflect.TypeFor[api.AccessChanges](), reflect.TypeFor[logmesh.KeyStatus](), reflect.TypeFor[api.Secret](), reflect.TypeFor[api.Tuning](), reflect.TypeFor[api.Mesh](), reflect.TypeFor[api.MeshItem](), reflect.TypeFor[api.MeshCall](),
+		reflect.TypeFor[api.Error](), reflect.TypeFor[api.MemberChange](), reflect.TypeFor[logmesh.Access](), reflect.TypeFor[api.AccessRequest](), reflect.TypeFor[api.AccessChanges](), reflect.TypeFor[logmesh.KeyStatus](), reflect.TypeFor[api.Secret](), reflect.TypeFor[api.Tuning](), reflect.TypeFor[api.ClockConfirmation](), reflect.TypeFor[api.Mesh](), reflect.TypeFor[api.MeshItem](), reflect.TypeFor[api.MeshCall](),
 	} {
 		s.put(of)
 	}
@@ -334,7 +334,7 @@ func visits() map[string][]visit {
 		"get /v1/sync":               {{"GET", "/v1/sync", "", nil, nil, 200}, {"GET", "/v1/sync?cells=1", "", nil, nil, 400}},
 		"get /v1/live":               {{"GET", "/v1/live", "", nil, nil, 200}, {"GET", "/v1/live?every=1ns", "", nil, nil, 400}},
 		"get /v1/backup": append(failures("GET", "/v1/backup", ""), visit{"GET", "/v1/backup", "", nil, nil, 200},
-			visit{"GET", "/v1/backup?confirm=true", "", nil, &logmesh.RefusedError{Reason: "never caught up"}, 409}, visit{"GET", "/v1/backup?confirm=1", "", nil, nil, 400}, visit{"GET", "/v1/backup?confirmed=true", "", nil, nil, 400}),
+			visit{"GET", "/v1/backup?confirm=true", "", nil, &logmesh.RefusedError{Reason: "never caught up"}, 409}, visit{"GET", "/v1/backup?confirm=yes", "", nil, nil, 400}, visit{"GET", "/v1/backup?confrim=true", "", nil, nil, 400}),
 		"get /v1/events":            {{"GET", "/v1/events", "", nil, nil, 200}, {"GET", "/v1/events?after=x", "", nil, nil, 400}},
 		"get /v1/mesh":              {{"GET", "/v1/mesh", "", nil, nil, 200}},
 		"get /v1/mesh/tail":         {{"GET", "/v1/mesh/tail?stream=s", "", nil, nil, 200}, {"GET", "/v1/mesh/tail", "", nil, nil, 400}},
@@ -358,6 +358,7 @@ func visits() map[string][]visit {
 	} {
 		out["post /v1/access/"+what] = change("/v1/access/"+what, body)
 	}
+	out["post /v1/clock/confirm"] = change("/v1/clock/confirm", `{"passed":true}`)
 	out["post /v1/verify"] = append(failures("POST", "/v1/verify", ""), visit{"POST", "/v1/verify", "", nil, nil, 200},
 		visit{"POST", "/v1/verify?timeout=x", "", nil, nil, 400}, visit{"POST", "/v1/verify", "", nil, logmesh.ErrAlone, 409})
 	leave := change("/v1/leave", "")
@@ -476,7 +477,7 @@ func everywhere(method, path string) []visit {
 		out = append(out, visit{m, p, "", []string{"If-Match", "*"}, nil, 412})
 	}
 	if !open(path) {
-		out = append(out, visit{m, p, "", []string{"Authorization", "Bearer no"}, nil, 401})
+		out = append(out, visit{m, p, "", []string{"Authorization", "Bearer no"}, nil, 401}, visit{m, p, "", []string{"Authorization", "Bearer lmtok_later"}, nil, 503})
 	}
 	return out
 }

@@ -123,7 +123,7 @@ func (op operation) checkQuery(query url.Values, strict bool) error {
 func (op operation) resembles(name string) bool {
 	name = strings.ToLower(name[:min(len(name), 100)])
 	return strings.HasPrefix(name, "if") || slices.ContainsFunc(op.query, func(known string) bool {
-		return levenshtein.ComputeDistance(name, known) <= 1+len(known)/8
+		return levenshtein.ComputeDistance(name, known) <= 1+len(known)/7
 	})
 }
 

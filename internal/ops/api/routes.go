@@ -82,6 +82,7 @@ var routes = map[string]route{
 	"/v1/access/token":       {onlyPost, limited, asJSON((*Server).newToken)},
 	"/v1/backup":             {reading, streamed, (*Server).backup},
 	"/v1/call/{procedure}":   {onlyPost, limited, asJSON((*Server).call)},
+	"/v1/clock/confirm":      {onlyPost, limited, asJSON((*Server).confirmClock)},
 	"/v1/events":             {reading, streamed, (*Server).events},
 	"/v1/kv":                 {[]string{http.MethodGet, http.MethodHead, http.MethodPost}, limited, asJSON((*Server).serveKeys)},
 	"/v1/kv/{key}":           {[]string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodDelete}, limited, (*Server).serveKey},

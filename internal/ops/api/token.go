@@ -1,8 +1,10 @@
 package api
 
 import (
+	"context"
 	"crypto/sha256"
 	"crypto/subtle"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -50,10 +52,9 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request) (*http.Reques
 	}
 	given, ok := bearerToken(r)
 	if ok && strings.HasPrefix(strings.TrimLeft(given, `"'`), access.TokenPrefix) && s.node.Access != nil { // with quotes it is refused, not ignored
-		name, right, valid := s.node.Access.TokenRight(given)
-		if !valid {
-			s.challenge(w, r, `, error="invalid_token"`)
-			return r, fail(CodeUnauthorized, "an operator can make another one: logmesh token new NAME", "the token is unknown, was revoked or has ended")
+		name, right, err := s.checkToken(w, r, given)
+		if err != nil {
+			return r, err
 		}
 		if need := requiredRight(r); right < need {
 			return r, fail(CodeDenied, "an operator can make another token: logmesh token new NAME --right "+need.String(), "the token %s may %v, not %v", name, right, need)
@@ -69,6 +70,26 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request) (*http.Reques
 	}
 	s.challenge(w, r, `, error="invalid_token"`)
 	return r, fail(CodeUnauthorized, "it is the one in the file that the node's --http-token-file names, or one of `logmesh token new`", "the token is wrong")
+}
+
+// tokenWait is how long a node that lags may need to learn whether a token is valid.
+const tokenWait = 2 * time.Second
+
+// checkToken returns the name and the right of a token of the group. Its errors tell nothing about the group, because the
+// client may be a stranger.
+func (s *Server) checkToken(w http.ResponseWriter, r *http.Request, token string) (string, logmesh.Right, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), tokenWait)
+	defer cancel()
+	name, right, err := s.node.Access.CheckToken(ctx, token)
+	if refused, ok := errors.AsType[*logmesh.RefusedError](err); ok {
+		s.challenge(w, r, `, error="invalid_token"`)
+		return "", 0, fail(CodeUnauthorized, "an operator can make another one: logmesh token new NAME", "%s", refused.Reason)
+	}
+	if err != nil {
+		w.Header().Set("Retry-After", "1")
+		return "", 0, fail(CodeNoLeader, "nothing was changed; try again, or ask another node", "this node cannot tell yet whether the token is valid: it is behind, or reaches no leader")
+	}
+	return name, right, nil
 }
 
 // bearerToken returns the token of a request, and whether it has one (RFC 9110, section 11.1).

@@ -25,6 +25,29 @@ func (knownTokens) TokenRight(secret string) (name string, r logmesh.Right, ok b
 }
 
 // The right of a token of the group limits each request, also on a node that asks for none.
+// CheckToken cannot tell about lmtok_later.
+func (k knownTokens) CheckToken(_ context.Context, secret string) (name string, r logmesh.Right, err error) {
+	name, r, ok := k.TokenRight(secret)
+	switch {
+	case secret == "lmtok_later":
+		err = fmt.Errorf("%w: the voters are secret", logmesh.ErrNoLeader)
+	case !ok:
+		err = &logmesh.RefusedError{Reason: "the token is unknown"}
+	}
+	return name, r, err
+}
+
+// A node that cannot tell about a token lets the client try again, and tells it nothing about the group.
+func TestTokenNotKnownYet(t *testing.T) {
+	r := httptest.NewRequest(http.MethodGet, "/v1/kv", http.NoBody)
+	r.Header.Set("Authorization", "Bearer lmtok_later")
+	w := httptest.NewRecorder()
+	NewServer(Node{Access: knownTokens{}, AskToken: true}, "127.0.0.1:1").ServeHTTP(w, r)
+	require.Equal(t, http.StatusServiceUnavailable, w.Code)
+	require.NotEmpty(t, w.Header().Get("Retry-After"))
+	require.NotContains(t, w.Body.String(), "secret")
+}
+
 func TestTokenOfTheGroup(t *testing.T) {
 	for _, node := range []Node{{}, {Token: testToken}, {AskToken: true}} {
 		node.Access = knownTokens{}

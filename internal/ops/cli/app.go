@@ -119,7 +119,7 @@ The exit status of every command is one of these:
 	cmd.SetFlagErrorFunc(flagError)
 	parent(cmd,
 		a.runCommand(), a.statusCommand(), a.topCommand(), a.syncCommand(), a.peersCommand(), a.membersCommand(), a.leaveCommand(), a.kvCommand(), a.tableCommand(), a.meshCommand(), a.keyCommand(),
-		a.ticketCommand(), a.accessCommand(), a.tokenCommand(), a.tuneCommand(), a.benchCommand(), a.logCommand(), a.verifyCommand(), a.backupCommand(), a.restoreCommand(), a.recoverCommand(), a.configCommand(),
+		a.ticketCommand(), a.accessCommand(), a.tokenCommand(), a.tuneCommand(), a.clockCommand(), a.benchCommand(), a.logCommand(), a.verifyCommand(), a.backupCommand(), a.restoreCommand(), a.recoverCommand(), a.configCommand(),
 		a.doctorCommand(), a.supportCommand(), a.versionCommand(), a.manualCommand(),
 	)
 	cmd.SetOut(a.out)
@@ -197,14 +197,15 @@ func (a *app) clientOf(addr string) (*api.Client, error) {
 	if err != nil {
 		return nil, usageError{err}
 	}
+	file := a.runAt(addr)
 	if path := a.tokenOf(addr); path != "" {
 		token, err := api.ReadToken(path)
-		if err != nil {
+		if err != nil && a.tokenFile != "" { // without the node's file, the directory may do
 			return nil, err
 		}
 		c.UseToken(token)
 	}
-	if file := a.runAt(addr); a.node == "" || a.tokenFile == "" && file.Token != "" {
+	if a.node == "" || a.tokenFile == "" && (file.Token != "" || a.data != "") {
 		c.Expect(file.Instance)
 		if dir, err := a.nodeData(); err == nil && file.API != "" {
 			c.WhenGone(fmt.Sprintf("the node of %s has ended without stopping; start it with `%s`", dir, shell.Line("logmesh", "run", "--data", dir)))
@@ -232,8 +233,13 @@ func (a *app) useFiles(c *api.Client) (err error) {
 }
 
 // tokenOf returns the file with the token for the node at addr: --token-file, or
-// the file that the node's node.json names. It is empty if there is none.
-func (a *app) tokenOf(addr string) string { return cmp.Or(a.tokenFile, a.runAt(addr).Token) }
+// the file that the node.json of an older node names. It is empty if there is none.
+func (a *app) tokenOf(addr string) string {
+	if file := a.runAt(addr); a.tokenFile == "" && !file.Owner { // that file may have changed since the node's start
+		return file.Token
+	}
+	return a.tokenFile
+}
 
 // runAt returns the node.json of --data or of the default directory if it has the
 // address addr, or else an empty one.

@@ -264,7 +264,7 @@ func (a *app) learnSecrets(s doctor.Subject) {
 	for _, key := range keys {
 		a.secrets.Add(key)
 	}
-	if token, err := api.ReadToken(a.tokenOf(cmp.Or(a.node, s.API))); err == nil {
+	if token, err := api.ReadToken(cmp.Or(a.tokenFile, a.runAt(cmp.Or(a.node, s.API)).Token)); err == nil {
 		a.secrets.Add([]byte(token))
 	}
 }

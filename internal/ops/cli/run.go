@@ -317,7 +317,7 @@ func (a *app) announce(p plan, node *logmesh.Node, group *logmesh.Group, apiAddr
 	t := logmesh.Ticket{Network: p.node.Network, Group: p.group.Name, Peers: node.Addrs()}
 	file := api.NodeFile{
 		ID: string(node.ID()), Network: t.Network, Group: t.Group, Addrs: node.Addrs(),
-		API: apiAddr, Instance: p.instance, Token: p.tokenFile, PID: os.Getpid(), Ticket: t.String(),
+		API: apiAddr, Instance: p.instance, Owner: true, Token: p.tokenFile, PID: os.Getpid(), Ticket: t.String(),
 	}
 	if err := writeNodeFile(p.node.Data, file); err != nil {
 		return err

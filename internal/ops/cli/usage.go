@@ -196,6 +196,10 @@ func (p plan) explain(err error) error {
 	var removed *logmesh.RemovedError
 	var damaged *logmesh.DamagedError
 	switch {
+	case errors.As(err, &removed) && removed.Revoked && errors.Is(err, logmesh.ErrNoLeader):
+		return hinted(removed, "no leader says whether it may return: start it when the group has one; %s", p.recoveryHint())
+	case errors.As(err, &removed) && removed.Revoked:
+		return hinted(removed, "the group does not take it back, also not with an empty directory: ask an operator of the group; %s", p.recoveryHint())
 	case errors.As(err, &removed) && errors.Is(err, logmesh.ErrNoLeader):
 		return hinted(removed, "no leader says whether it may return: start it again when the group has one, or %s; %s", rejoinHint(removed.Dir), p.recoveryHint())
 	case errors.As(err, &removed):

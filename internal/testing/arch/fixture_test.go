@@ -65,6 +65,13 @@ var fixtures = []struct {
 	{"clock in a test of the simulator", "internal/testing/sim/x_test.go", "import (\n\"testing\"\n\"time\"\n)\nfunc f() { _ = time.Now() }", ""},
 	{"clock in a core's test", "codec/x_test.go", "import \"time\"\nfunc f() { _ = time.Now() }", ""},
 
+	{"a time as a number", "p2p/x.go", "func f() { last.Store(time.Now().UnixNano()) }", "UnixNano reads the wall clock"},
+	{"a time without its monotonic clock", "p2p/x.go", "func f() { began = time.Now().UTC() }", "UTC reads the wall clock"},
+	{"a stripped time", "actors/x.go", "func f() { _ = now.Round(0).Sub(began) }", "Round reads the wall clock"},
+	{"a time as text", "p2p/x.go", "func f() { _ = time.Now().UTC().Format(layout) }", ""},
+	{"the group's time", "actors/x.go", "func f() { _ = tx.Now.Add(d).Unix() }", ""},
+	{"a check for a suspended machine", "collections/lease.go", "func f() { _ = now.Round(0).Sub(began) }", ""},
+
 	{"sleep in a test", "actors/x_test.go", "import \"time\"\nfunc f() { time.Sleep(1) }", "no time.Sleep in a test"},
 	{"sleep in a test under another name", "actors/x_test.go", "import tm \"time\"\nfunc f() { tm.Sleep(1) }", "no time.Sleep in a test"},
 	{"sleep in a bubble", "actors/x_test.go", "import (\n\"testing/synctest\"\n\"time\"\n)\nfunc f() { synctest.Test(t, func() { time.Sleep(1) }) }", ""},

@@ -281,3 +281,34 @@ func TestReturnToARestrictedGroup(t *testing.T) {
 	require.ErrorIs(t, err, logmesh.ErrRemoved)
 	require.ErrorContains(t, err, "no valid invitation")
 }
+
+// A token is valid at each member at once. A member that cannot ask a leader does not call an unknown one invalid.
+func TestTokenAtAMemberThatLags(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	c.voters(3)
+	check := func(i int, token string) error {
+		_, _, err := c.group[i].CheckToken(testContext(t), token)
+		return err
+	}
+	for i := range 30 {
+		token, err := c.group[0].NewToken(testContext(t), fmt.Sprint("job", i), logmesh.RightRead, 0)
+		require.NoError(t, err)
+		require.NoError(t, check(1+i%2, token))
+	}
+	require.ErrorAs(t, check(1, "lmtok_never"), new(*logmesh.RefusedError))
+
+	c.stop(2)
+	token, err := c.group[0].NewToken(testContext(t), "late", logmesh.RightRead, 0)
+	require.NoError(t, err)
+	backup := c.backup(0)
+	c.stop(0)
+	c.stop(1)
+	c.start(2)
+	waitFor(t, c.group[2], func(s logmesh.Status) bool { return s.NoQuorum != nil })
+	require.ErrorIs(t, check(2, token), logmesh.ErrNoLeader)
+
+	_, _, err = c.restored(backup, 1).group[0].CheckToken(testContext(t), token)
+	require.ErrorAs(t, err, new(*logmesh.RefusedError))
+	require.ErrorContains(t, err, "has ended with a restore")
+}

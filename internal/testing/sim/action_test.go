@@ -33,11 +33,12 @@ const (
 	doExpel                       // an operator removes A from the restricted group for good
 	doRight                       // an operator changes the right of A
 	doBackup                      // an operator makes a backup of the restricted group at A
+	doClock                       // A's wall clock is ahead by Delay, or behind
 )
 
 var actionNames = [...]string{
 	"start", "fill", "crash", "crash all", "pause", "cut", "partition", "bridge", "weather", "break disk", "slow disk",
-	"slow provider", "lying provider", "forging provider", "wipe", "leave", "hand over", "restrict", "expel", "set right", "backup",
+	"slow provider", "lying provider", "forging provider", "wipe", "leave", "hand over", "restrict", "expel", "set right", "backup", "wrong clock",
 }
 
 // Action is something that is done to the members.
@@ -77,6 +78,8 @@ func (a Action) String() string {
 		s += fmt.Sprintf(", how %011b", a.Mask)
 	case doSlowDisk:
 		s += fmt.Sprintf(", %v a sync", a.Delay)
+	case doClock:
+		s += fmt.Sprintf(", by %v", a.Delay)
 	case doSlowServe:
 		s += fmt.Sprintf(", %d bytes/s", a.Rate)
 	}
@@ -163,6 +166,9 @@ func (w *World) act(a Action) {
 		m.setRight([]codec.Right{codec.RightRead, codec.RightWrite, codec.RightOperate}[a.Mask%3])
 	case doBackup:
 		m.backUp()
+	case doClock:
+		w.moveClock(m, a.Delay)
+		later(func() { m.wallAhead = 0 })
 	}
 }
 

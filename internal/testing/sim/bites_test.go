@@ -157,6 +157,10 @@ var mistakes = []mistake{
 		"		} else if b.changed(&q) {\n", "		} else if b.changed(&q) && !MISTAKE {\n", 20,
 	},
 	{
+		"one wall clock is believed after a restart", "internal/engine/state/clock.go",
+		"gap <= doubtTime || c.voters.Agreed)", "gap <= doubtTime || c.voters.Agreed || MISTAKE)", 300,
+	},
+	{
 		"a row expires by its old index row", "internal/engine/state/batch.go",
 		"expires != 0 && expires <= b.now {", "expires != 0 && (expires <= b.now || MISTAKE) {", 200,
 	},

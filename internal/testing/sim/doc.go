@@ -50,6 +50,7 @@
 //     roots;
 //   - no member of a restricted group exceeds its right, and an expelled node gets nothing from
 //     a member that has applied its removal;
+//   - no row expires early, whatever the wall clocks show, also across restarts;
 //   - no honest message is refused, and no member stops without a reason.
 //
 // At the end all faults are repaired. Within the time calm every member must have every

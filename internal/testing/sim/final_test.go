@@ -19,6 +19,7 @@ func (w *World) finalChecks() {
 	w.readsAtIndexes(o)
 	w.isolated(o)
 	w.leased(o)
+	w.keptRow()
 	w.realTime(o)
 	w.equalRights()
 }

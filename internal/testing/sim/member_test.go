@@ -40,6 +40,7 @@ type member struct {
 	crashFor  time.Duration // how long it is then down
 	slowSync  time.Duration // additional time of a sync
 	serveRate int64         // limit of the bytes per second that it serves; 0: none
+	wallAhead time.Duration // of its wall clock, also after a restart
 	lies      bool          // it offers blocks that it does not have
 
 	forgery forgery // the data that it forges; 0: none

@@ -55,7 +55,7 @@ func (p *process) HearsLog() bool { return p.hearsLog }
 // Version returns the newest version, which all members speak.
 func (p *process) Version(peer codec.PeerID) uint64 {
 	if p.bonds[peer] {
-		return codec.NewestVersion
+		return codec.LatestVersion()
 	}
 	return 0
 }

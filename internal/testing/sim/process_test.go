@@ -72,8 +72,8 @@ func (p *process) after(d time.Duration, f func()) {
 	p.m.w.time.after(d, func() { p.deliver(f) })
 }
 
-// Now returns the virtual time.
-func (p *process) Now() time.Time { return epoch.Add(p.m.w.time.now) }
+// Now returns the virtual time, on the member's wall clock.
+func (p *process) Now() time.Time { return reading(p.m.w.time.now, p.m.wallAhead) }
 
 // AfterFunc runs f after d, or a little later.
 func (p *process) AfterFunc(d time.Duration, f func()) (stop func()) {

@@ -110,6 +110,10 @@ var procedures = map[string]state.Procedure{
 		tx.Set(table+string(a[:1]), a[1:], lendTime)
 		return state.ResultOK, answer(existed)
 	},
+	"keep": func(tx *state.Tx, _ []byte) (state.Result, []byte) {
+		tx.Set(keepKey, nil, keepTime)
+		return state.ResultOK, nil
+	},
 	"clear": func(tx *state.Tx, _ []byte) (state.Result, []byte) {
 		clearAccess(tx)
 		return state.ResultOK, nil

@@ -102,6 +102,7 @@ func Draw(seed uint64) Scenario {
 	d.nemesis(&s)
 	d.users(&s)
 	d.rights(&s)
+	d.clocks(&s)
 	slices.SortStableFunc(s.Actions, func(a, b Action) int { return cmp.Compare(a.At, b.At) })
 	return s
 }

@@ -33,8 +33,8 @@ func (p *process) hasToken() bool {
 		panic(err) // a process that runs has an open state
 	}
 	defer view.Close()
-	_, ok := access.FindToken(state.NewTx(view, nil, true), p.ledger.LogID(), token)
-	return ok
+	_, err = access.FindToken(state.NewTx(view, nil, true), p.ledger.LogID(), token)
+	return err == nil
 }
 
 // backUp makes a backup if the member has applied the restriction, the invitations and the token.

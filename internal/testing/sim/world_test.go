@@ -35,6 +35,7 @@ type World struct {
 	users   []*user
 	closing bool   // there are no further actions
 	invited bool   // the group is restricted, and all members have valid invitations
+	kept    bool   // the row of keepKey is written
 	backup  []byte // of the restricted group; nil: there is none
 
 	decided      decided

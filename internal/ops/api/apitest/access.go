@@ -57,3 +57,18 @@ func (a *Access) TokenRight(secret string) (name string, r logmesh.Right, ok boo
 	ok = len(secret) > 6 && r.UnmarshalText([]byte(secret[6:])) == nil
 	return "shop", r, ok
 }
+
+// CheckToken is TokenRight, but cannot tell about lmtok_later.
+func (a *Access) CheckToken(_ context.Context, secret string) (name string, r logmesh.Right, err error) {
+	if secret == "lmtok_later" {
+		return "", 0, logmesh.ErrNoLeader
+	}
+	name, r, ok := a.TokenRight(secret)
+	if !ok {
+		err = &logmesh.RefusedError{Reason: "the token is unknown, was revoked or has ended"}
+	}
+	return name, r, err
+}
+
+// ConfirmClock does nothing.
+func (a *Access) ConfirmClock(context.Context, bool) error { return a.Fail }
