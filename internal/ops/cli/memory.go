@@ -44,5 +44,10 @@ func paceGC(struct{}) {
 
 // gcPercent returns the value of GOGC for a live heap of a size in bytes.
 func gcPercent(live uint64) int {
-	return int(min(max(100*gcHeadroom/max(live, 1), minGCPercent), maxGCPercent))
+	headroom, least := uint64(gcHeadroom), uint64(minGCPercent)
+	if share := uint64(debug.SetMemoryLimit(-1) / 8); share < headroom {
+		// A heap that fills GOMEMLIMIT leaves a small container too little for the program's code and the databases.
+		headroom, least = share, minGCPercent/2
+	}
+	return int(min(max(100*headroom/max(live, 1), least), maxGCPercent))
 }
