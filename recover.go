@@ -160,13 +160,12 @@ func (g *Group) holdRecovered() func() string {
 		waited := time.Since(began)
 		switch {
 		case len(rivals) > 0:
-			return fmt.Sprintf("another log of the group is at %s, as after a restore on several nodes. Keep one node. Stop all others, "+
-				"move their directories %s aside, and start them again: they join it", strings.Join(rivals, ", "), groupdir.Path("", g.cfg.Name))
+			return fmt.Sprintf("a peer has another restore of the group. Keep one node; stop all others, move their %s aside, and start them. Other logs are at %s",
+				groupdir.Path("", g.cfg.Name), strings.Join(rivals, ", "))
 		case len(silent) == 0:
 			return ""
 		case restored && g.dialsList(), waited < foundingWait, waited < foundingLimit && g.net.Undecided():
-			return "this node leads when its configured peers have answered that they have no other log of the group; waiting for " +
-				strings.Join(silent, ", ") + ". If they are gone, start it without them (--join, Config.Peers)"
+			return "asking the peers in --join for other restores of the group. If they are gone, start this node without them; waiting for " + strings.Join(silent, ", ")
 		}
 		return ""
 	}

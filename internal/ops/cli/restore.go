@@ -151,7 +151,7 @@ func (r *restore) announce(b logmesh.Backup, valid *access.Names) {
 	default:
 		say("these tokens end, unless you give --keep-tokens: %s", tokens)
 	}
-	say("tokens and tickets that were made after the backup end; indexes and the tokens of locks jump ahead")
+	say("tokens and tickets with --right that were made after the backup end; indexes and the tokens of locks jump ahead")
 }
 
 func nameList(names []string) string { return strings.Join(slices.Sorted(slices.Values(names)), ", ") }

@@ -181,8 +181,14 @@ func screen(st logmesh.Status) string {
 	if len(st.Reach) > 0 {
 		add("address", "%s", ownAddress(st.Reach))
 	}
-	add("committed", "%s  applied %s  last %s  commits %s", show.Count(st.Committed), show.Count(st.Applied),
-		show.Count(st.Last), show.Speed(st.CommitPerSec))
+	indexes := fmt.Sprintf("%s  applied %s", show.Count(st.Committed), show.Count(st.Applied))
+	end := fmt.Sprintf("last %s  commits %s", show.Count(st.Last), show.Speed(st.CommitPerSec))
+	if len(indexes)+len(end)+2 <= screenColumns-10 {
+		add("committed", "%s  %s", indexes, end)
+	} else { // indexes are long after a restore
+		add("committed", "%s", indexes)
+		add("", "%s", end)
+	}
 	add("digest", "%s at index %s", shortHash(st.Digest), show.Count(st.Applied))
 	if st.BlockEnd > 0 {
 		add("", "%s at block end %s", shortHash(st.BlockDigest), show.Count(st.BlockEnd))

@@ -230,7 +230,7 @@ func TestRestoreOnEveryVoter(t *testing.T) {
 		}
 	}
 	for i := range 3 {
-		says(i, "Keep one node. Stop all others, move their directories "+filepath.Join("groups", "main")+" aside")
+		says(i, "Keep one node; stop all others, move their "+filepath.Join("groups", "main")+" aside")
 	}
 	others := []int{0, 2}
 	for _, i := range others {
