@@ -15,6 +15,8 @@ const (
 	maxTables = 32
 	// compactRetry is the time after which a compaction that had to wait is tried again.
 	compactRetry = 100 * time.Millisecond
+	// damagedPause is the time without compactions after one has met a damaged table. Pebble would try it again at once.
+	damagedPause = 2 * time.Second
 )
 
 // Compactions is the pebble.CompactionScheduler of one open database. It lets Pebble compact as much as it wants, but
@@ -28,6 +30,7 @@ type Compactions struct {
 	mu     sync.Mutex
 	last   time.Time // of the last bulk commit
 	tables int       // bulk commits since a compaction ended
+	paused time.Time // no compaction begins before
 	runs   int
 	ended  bool
 	retry  *time.Timer // nil: no compaction had to wait yet
@@ -39,6 +42,15 @@ func (s *Compactions) Postpone() {
 	defer s.mu.Unlock()
 	s.last = time.Now()
 	s.tables++
+}
+
+// failed takes notice of an error of background work.
+func (s *Compactions) failed(err error) {
+	if pebble.IsCorruptionError(err) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.paused = time.Now().Add(damagedPause)
+	}
 }
 
 // Register begins to schedule the compactions of a database.
@@ -57,7 +69,7 @@ func (s *Compactions) Unregister() {
 func (s *Compactions) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	busy := s.tables < maxTables && time.Since(s.last) < compactAfter
+	busy := s.tables < maxTables && time.Since(s.last) < compactAfter || time.Now().Before(s.paused)
 	switch {
 	case s.ended:
 	case !busy && s.runs < s.db.GetAllowedWithoutPermission():

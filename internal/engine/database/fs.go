@@ -69,7 +69,7 @@ func (f *FS) retry(do func() (vfs.File, error)) (vfs.File, error) {
 
 // Create makes a file. A table has to wait if background work has just failed.
 func (f *FS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	time.Sleep(f.pauseFor(name))
+	time.Sleep(f.pauseFor(name, c))
 	return f.retry(func() (vfs.File, error) { return f.FS.Create(name, c) })
 }
 

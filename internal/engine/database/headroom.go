@@ -15,6 +15,12 @@ const (
 	compactionFloor = 32 << 20
 )
 
+// Pebble's categories of the files that its background work writes.
+const (
+	flushFile      vfs.DiskWriteCategory = "pebble-memtable-flush"
+	compactionFile vfs.DiskWriteCategory = "pebble-compaction"
+)
+
 // errHeadroom ends background work that does not fit.
 var errHeadroom = fmt.Errorf("a table would take the last free space: %w", syscall.ENOSPC)
 
@@ -38,8 +44,8 @@ func (h *headroom) compactionBegins() {
 
 func (h *headroom) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	file, err := h.FS.Create(name, c)
-	compaction := c == "pebble-compaction"
-	if err != nil || !compaction && c != "pebble-memtable-flush" {
+	compaction := c == compactionFile
+	if err != nil || !compaction && c != flushFile {
 		return file, err
 	}
 	return &headroomFile{File: file, fs: h, compaction: compaction}, nil

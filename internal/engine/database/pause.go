@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // Bounds of the pause after failed background work. It doubles with each failure.
@@ -24,13 +25,17 @@ type failures struct {
 	until time.Time       // the end of the current pause
 }
 
-// pauseFor returns how long a new file has to wait. Only the files of background work wait.
-func (f *failures) pauseFor(name string) time.Duration {
+// pauseFor returns how long a new file has to wait. Only the files of background work wait, and a flush does not
+// wait for a compaction that has failed.
+func (f *failures) pauseFor(name string, c vfs.DiskWriteCategory) time.Duration {
 	if ext := path.Ext(name); ext != ".sst" && ext != ".blob" {
 		return 0
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if c == flushFile && !f.work["flush"] {
+		return 0
+	}
 	return time.Until(f.until)
 }
 
@@ -38,7 +43,6 @@ func (f *failures) pauseFor(name string) time.Duration {
 func (f *FS) listen(to *pebble.EventListener) {
 	to.FlushEnd = func(info pebble.FlushInfo) { f.ended("flush", info.Err) }
 	to.CompactionEnd = func(info pebble.CompactionInfo) { f.ended("compaction", info.Err) }
-	to.BackgroundError = func(error) {} // the functions above get the same errors
 }
 
 // ended records the result of background work.

@@ -81,6 +81,11 @@ func NewReclaimer(disk *FS, dir string, opts *pebble.Options) *Reclaimer {
 	r.begins = room.compactionBegins
 	opts.FS, opts.Experimental.CompactionScheduler = room, &r.Compactions
 	disk.listen(opts.EventListener)
+	opts.EventListener.BackgroundError = func(err error) {
+		if r.failed(err); !FromSystem(err) && !pebble.IsCorruptionError(err) && !errors.Is(err, pebble.ErrCancelledCompaction) { // others report these
+			disk.log.Warn("background work of the database has failed", "dir", dir, "err", err.Error())
+		}
+	}
 	return r
 }
 
@@ -232,7 +237,9 @@ func (r *Reclaimer) compact(piece span) error {
 	return rewrite(ctx, r.db, piece)
 }
 
+// isPinned reports whether a snapshot may read the garbage. One snapshot is the present view of the rows, which only the
+// writes of touch can be ahead of.
 func (r *Reclaimer) isPinned() bool {
 	s := r.db.Metrics().Snapshots
-	return s.Count > 0 && s.EarliestSeqNum <= r.newest
+	return s.Count > 1 && s.EarliestSeqNum <= r.newest
 }

@@ -212,6 +212,8 @@ func TestReclaimWaitsForSnapshots(t *testing.T) {
 			before[k] = size
 		}
 		x.deleteThird()
+		present := x.db.NewSnapshot()
+		defer present.Close() //nolint:errcheck // it was only read
 		rewrote, pinned := x.run(false)
 		require.False(t, rewrote)
 		require.True(t, pinned)

@@ -23,6 +23,13 @@ func (b *batch) putBase(base codec.Base) {
 	b.fail(err)
 }
 
+// removeBlocks deletes all blocks, and the records that follow from them.
+func (b *batch) removeBlocks() {
+	for _, prefix := range []byte{prefixBlock, prefixConfig, prefixFirst, prefixSpan, prefixNode} {
+		b.removeRange(single(prefix), after(prefix))
+	}
+}
+
 // lowest returns the number of the lowest node that the tree of a log with a base has in a level. The
 // nodes that only cover earlier blocks are deleted, except those in Base.Frontier.
 func lowest(base *codec.Base, level uint) uint64 { return base.Rounded() >> level &^ 1 }
@@ -79,7 +86,9 @@ func (l *Ledger) Prune(keep uint64, floor codec.Index) (blocks uint64, err error
 		return 0, err
 	}
 	defer l.leaveExclusive()
-	v = l.state()
+	if v = l.state(); l.mend.Load() != nil {
+		return 0, nil
+	}
 	floor = min(floor, v.raft.Prev.Index)
 	old := &v.synced.base
 	to, size := old.Blocks, v.synced.size
@@ -173,9 +182,8 @@ func (l *Ledger) Rebase(base codec.Base, entries []codec.Entry) error {
 		return err
 	}
 	next.applied, next.config, next.hard = at.Index, config, commitTo(l.HardState(), at)
-	for _, prefix := range []byte{prefixBlock, prefixConfig, prefixEntry, prefixFirst, prefixSpan, prefixNode} {
-		b.removeRange(single(prefix), after(prefix))
-	}
+	b.removeBlocks()
+	b.removeRange(single(prefixEntry), after(prefixEntry))
 	b.putBase(base)
 	b.record(single(prefixHead), fixed(synced.head))
 	b.entries(entries...)
@@ -218,12 +226,20 @@ func (l *Ledger) Skip(floor codec.Index) (done bool, err error) {
 	if len(now.gaps.missing) == 0 || l.Failed() != nil {
 		return false, l.Failed()
 	}
-	to := now.gaps.missing[len(now.gaps.missing)-1].To + 1 // the block behind them tells the term
+	to := now.gaps.missing[len(now.gaps.missing)-1].To
 	view, err := l.store.loadBounds()
 	if err != nil || !view.exists || to > view.Blocks {
 		return false, err
 	}
-	base, ok := l.store.baseBehind(&now.synced.base, to)
+	last := view.Sealed
+	if to < view.Blocks { // the block behind them tells the term
+		where, err := l.store.readSpan(to)
+		if err != nil {
+			return false, nil //nolint:nilerr // Repair did not find it
+		}
+		to, last = to+1, where.Last
+	}
+	base, ok := l.store.baseBehind(&now.synced.base, to, last)
 	if !ok || base.Last.Index > min(floor, view.applied) {
 		return false, nil
 	}
@@ -246,15 +262,14 @@ func (l *Ledger) Skip(floor codec.Index) (done bool, err error) {
 	return true, l.complete(gaps{open: true})
 }
 
-// baseBehind returns the base behind the first blocks blocks without its configuration, if the leaves of all
-// of them are known.
-func (s *store) baseBehind(old *codec.Base, blocks uint64) (b codec.Base, ok bool) {
-	where, err := s.readSpan(blocks - 1)
-	tree, treeErr := old.Tree(nil)
-	if err != nil || treeErr != nil {
+// baseBehind returns the base behind the first blocks blocks, which end at last, without its configuration. The leaves of
+// all of them must be known.
+func (s *store) baseBehind(old *codec.Base, blocks uint64, last codec.Cursor) (b codec.Base, ok bool) {
+	tree, err := old.Tree(nil)
+	if err != nil {
 		return b, false
 	}
-	b.Blocks, b.Last, b.Frontier = blocks, where.Last, old.Frontier
+	b.Blocks, b.Last, b.Frontier = blocks, last, old.Frontier
 	for n := old.Blocks; n < blocks; n++ {
 		if n == b.Rounded() {
 			b.Frontier = tree.Frontier()

@@ -8,8 +8,8 @@ import (
 
 // checkDerived reads all records that follow from the blocks: their places, the
 // tree, and the configurations. Most of them are seldom needed, so Open checks
-// them to find damage early. Blocks are checked when they are read, which replay
-// does after each start.
+// them to find damage early. Blocks are checked when they are read, and by
+// CheckBlock.
 func (s *store) checkDerived(v syncedView) error {
 	if err := s.checkPlaces(v); err != nil {
 		return err

@@ -80,8 +80,9 @@
 //
 // Checksums detect damage: Pebble's own over its files, a CRC-32C in each of our
 // records, and the block tree over blocks. Open checks all records except blocks.
-// Blocks are checked when they are read, which replay does at each start, and by
-// Verify. After damage the next Open fails until Repair has run.
+// Blocks and files are checked when they are read, by CheckBlock and CheckTable, and
+// by Verify. After a caller has needed damaged bytes, the next Open fails until
+// Repair or a Mend has run.
 //
 // At the end of a file, damage looks like a write that a crash cut off, and Pebble
 // then continues with an older state. Three measures distinguish the two: create
@@ -97,6 +98,9 @@
 // no raft view, so the node can neither vote nor acknowledge. A node that lost
 // records that no other member has comes back with an empty directory, under a new
 // raft id.
+//
+// A Mend repairs an open ledger. It has the records of this node in memory, and it
+// replaces the database only when the new one is whole.
 //
 // # Concurrency
 //

@@ -114,12 +114,15 @@ type Ledger struct {
 
 	now     atomic.Pointer[state]
 	mu      sync.Mutex                  // held while now is replaced
-	damaged atomic.Pointer[DamageError] // the first that was found since Open
+	damaged atomic.Pointer[DamageError] // the first that was found since Open, or the last Mend
+	flagged atomic.Bool                 // the next Open knows of it
+	mend    atomic.Pointer[Mend]        // nil: none runs
 }
 
 // state is the part of a ledger that is in memory. A state never changes. Each write
 // replaces it after its batch is committed, so reads never wait for the disk.
 type state struct {
+	whose    owner
 	raftID   codec.RaftID
 	logID    codec.LogID
 	raft     raftView
@@ -154,7 +157,7 @@ func Open(opts Options) (*Ledger, error) {
 		return nil, err
 	}
 	l := &Ledger{opts: opts, store: s}
-	s.onDamage = func(d *DamageError) { l.note(d) }
+	s.onDamage = func(d *DamageError) { _ = l.found(d) }
 	s.syncTook = opts.SyncTook
 	if opts.Memory {
 		s.shelf = new(sync.Map)
@@ -190,6 +193,11 @@ func (l *Ledger) Close() error {
 		return nil
 	}
 	l.closed = true
+	if m := l.mend.Load(); m != nil {
+		m.mu.Lock()
+		_ = m.discard() // the next Open deletes what is left
+		m.mu.Unlock()
+	}
 	if err := l.store.close(); err != nil {
 		return err
 	}

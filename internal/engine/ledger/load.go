@@ -31,7 +31,7 @@ func (l *Ledger) load() error {
 	if err := o.check(l.opts); err != nil {
 		return err
 	}
-	l.change(func(s *state) { s.raftID = codec.RaftIDOf(o.peer, o.salt) })
+	l.change(func(s *state) { s.whose, s.raftID = o, codec.RaftIDOf(o.peer, o.salt) })
 	g, err := s.loadGaps()
 	if err != nil {
 		return err

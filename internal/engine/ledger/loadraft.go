@@ -26,15 +26,26 @@ func (s *store) loadRaft(synced syncedView) (v raftView, err error) {
 
 // loadBounds reads the records of the raft view, except its entries.
 func (s *store) loadBounds() (v raftView, err error) {
+	if v, err = s.loadPromises(); err != nil || !v.exists {
+		return v, err
+	}
+	err = s.loadApplied(&v)
+	return v, err
+}
+
+// loadPromises reads the bounds and the hard state, which nothing else can replace.
+func (s *store) loadPromises() (v raftView, err error) {
 	if v.bounds, v.exists, err = optionalRecord(s, prefixView, "the bounds of the raft view", readFixed[bounds]); err != nil || !v.exists {
 		return v, err
 	}
-	if v.hard, err = s.hardState(); err != nil {
-		return v, err
-	}
+	v.hard, err = s.hardState()
+	return v, err
+}
+
+func (s *store) loadApplied(v *raftView) error {
 	a, err := s.applied()
 	v.applied, v.config = a.index, a.config
-	return v, err
+	return err
 }
 
 // checkSealed compares the sealed end with the blocks.

@@ -144,7 +144,7 @@ func Stat(disk vfs.FS, dir string) (st Stats, err error) {
 	return st, cmp.Or(loadErr, idErr, lostErr, markerErr)
 }
 
-// Verify reads the whole stopped ledger in dir and reports all damage: changed
+// Verify reads the whole stopped ledger in dir and reports all damage: changed files and
 // records, blocks that do not match the tree, a tree that does not match its head,
 // inconsistent views, and a database that is older than its clean stop. With fold
 // it also derives every configuration and the log id from the log again. It fails
@@ -172,6 +172,7 @@ func Verify(disk vfs.FS, dir string, fold Fold, report func(*DamageError)) error
 	for _, step := range []func() error{
 		o.load, func() error { _, err := o.identify(); return err }, func() error { return o.checkDerived(o.synced) },
 		func() error { return o.verifyBlocks(fold, tell) }, func() error { return o.verifyEnd(fold) },
+		func() error { return o.verifyTables(tell) },
 	} {
 		if err := step(); err != nil {
 			whole = false
@@ -194,38 +195,22 @@ func Verify(disk vfs.FS, dir string, fold Fold, report func(*DamageError)) error
 // before and after it.
 func (o *offline) verifyBlocks(fold Fold, tell func(error) error) error {
 	for n := o.synced.base.Blocks; n < o.synced.Blocks; n++ {
-		if err := tell(o.verifyBlock(n, fold)); err != nil {
+		_, err := o.verifyBlock(n, fold)
+		if err := tell(err); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (o *offline) verifyBlock(n uint64, fold Fold) error {
-	data, err := o.block(n)
-	if err != nil {
-		return err
+// verifyTables reads all table files, also the parts that no record needs now.
+func (o *offline) verifyTables(tell func(error) error) error {
+	tables := func() ([]uint64, error) { return database.Tables(o.db) }
+	list, err := tables()
+	for _, number := range list {
+		err = errors.Join(err, tell(o.checkTable(number, tables, func(int) error { return nil })))
 	}
-	entries, err := decode(n, data)
-	if err != nil {
-		return err
-	}
-	where, err := o.span(n)
-	if err != nil {
-		return err
-	}
-	if where != spanOf(entries, data) {
-		return &DamageError{What: fmt.Sprintf("the place of block %d", n), Index: entries[0].Index}
-	}
-	before, err := o.configAt(n)
-	if err != nil {
-		return err
-	}
-	after, err := o.configAt(n + 1)
-	if err != nil {
-		return err
-	}
-	return fold.verify(before, entries, fmt.Sprintf("the configuration after block %d", n), after)
+	return err
 }
 
 // verify compares a stored configuration with the one that entries make of c.

@@ -115,6 +115,7 @@ func (l *Ledger) Recover(salt [16]byte, entries []codec.Entry) error {
 	if err := l.write(b, true, func(s *state) {
 		l.forget(next.Blocks)
 		s.raft, s.synced, s.raftID, s.logID, s.removed = next, synced, self, config.Log, 0
+		s.whose.salt = salt
 	}); err != nil {
 		return err
 	}

@@ -27,8 +27,8 @@ type Repaired struct {
 //
 // Repair skips unreadable blocks: other members have them, and our own tree
 // proves them. It derives the tree, the places and the configurations from the
-// blocks. Some records exist only on this node: the ledger's owner, the hard
-// state, the bounds of the raft view, raft-applied, the tail, and the head. If
+// blocks, and raft-applied too if the tail changes no configuration. Some records exist only on this node: the ledger's owner, the hard
+// state, the bounds of the raft view, the tail, and the head. If
 // one of them is damaged, or may be outdated, Repair changes nothing and returns
 // a *DamageError with Lost set. A node that does not know its promises must not
 // vote. Other errors are those of Open.
@@ -93,16 +93,32 @@ func (s *store) openRepairer() (*repairer, error) {
 	if err := from.openWith(o); err != nil {
 		return nil, err
 	}
+	to, err := s.openFresh()
+	if err != nil {
+		return nil, errors.Join(err, from.db.Close())
+	}
+	r.from, r.to, r.batch = &from, to, to.batch()
+	return r, nil
+}
+
+// openFresh makes the database that will replace a damaged one.
+func (s *store) openFresh() (*store, error) {
+	if err := s.remove(freshDir); err != nil {
+		return nil, err
+	}
 	to := *s
+	to.onDamage, to.syncTook = nil, nil
 	to.at(freshDir)
 	if err := to.openDB(false); err != nil {
-		return nil, errors.Join(err, from.db.Close())
+		return nil, err
 	}
-	if err := to.reopen(); err != nil {
-		return nil, errors.Join(err, from.db.Close())
-	}
-	r.from, r.to, r.batch = &from, &to, to.batch()
-	return r, nil
+	err := to.reopen()
+	return &to, err
+}
+
+// closeFresh flushes and closes the database of openFresh.
+func (s *store) closeFresh() error {
+	return s.failed(errors.Join(s.db.Flush(), s.db.Close(), s.notes.close()))
 }
 
 // hidingFS hides files that Pebble need not read: its old options and, after a
@@ -123,8 +139,7 @@ func (h hidingFS) Unwrap() vfs.FS { return h.FS }
 
 // close closes both databases; the new one is flushed.
 func (r *repairer) close() error {
-	err := errors.Join(r.to.db.Flush(), r.to.db.Close(), r.to.notes.close())
-	return errors.Join(r.from.db.Close(), r.to.failed(err))
+	return errors.Join(r.to.closeFresh(), r.from.db.Close())
 }
 
 // run copies all records, and stores the gaps in the new database.
@@ -195,10 +210,18 @@ func (r *repairer) own(opts Options) error {
 	if r.synced, err = s.loadHead(); err != nil {
 		return asDamage(err)
 	}
-	if r.raft, err = s.loadBounds(); err != nil {
+	var appliedErr error
+	if r.raft, err = s.loadPromises(); err != nil {
 		return asDamage(err)
+	} else if r.raft.exists {
+		if appliedErr = s.loadApplied(&r.raft); appliedErr != nil { // it shares a block of Pebble with the oldest blocks of its table
+			r.raft.applied = r.raft.Sealed.Index
+			if r.raft.config, err = s.configAt(r.raft.Blocks); err != nil {
+				return asDamage(appliedErr)
+			}
+		}
 	}
-	for _, prefix := range []byte{prefixFormat, prefixOwner, prefixRemoved, prefixBase, prefixHead, prefixView, prefixHard, prefixApplied} {
+	for _, prefix := range []byte{prefixFormat, prefixOwner, prefixRemoved, prefixBase, prefixHead, prefixView, prefixHard} {
 		value, found, err := s.get(single(prefix))
 		if err != nil {
 			return asDamage(err)
@@ -220,6 +243,10 @@ func (r *repairer) own(opts Options) error {
 		if err := r.tail(); err != nil {
 			return err
 		}
+		if appliedErr != nil && slices.ContainsFunc(r.raft.tail, func(e codec.Entry) bool { return e.Kind == codec.KindConfig }) {
+			return asDamage(appliedErr) // Raft cannot apply each such entry again
+		}
+		r.batch.applied(r.raft.applied, r.raft.config)
 	}
 	if r.clean {
 		return r.stopped.check(r.state.marker())

@@ -83,7 +83,7 @@ func TestRepair(t *testing.T) {
 		{"log id", flipped(single(prefixLog), 3), lost, "the log id"},
 		{"hard state", flipped(single(prefixHard), 7), lost, "must not vote"},
 		{"hard state gone", removed(single(prefixHard)), lost, "must not vote"},
-		{"applied", flipped(single(prefixApplied), 2), lost, "raft-applied"},
+		{"applied and the configurations", both(flipped(single(prefixApplied), 2), flipped(numbered(prefixConfig, uint64(1)), 0)), lost, "raft-applied"},
 		{"bounds", flipped(single(prefixView), 2), lost, "bounds of the raft view"},
 		{"bounds gone", removed(single(prefixView)), lost, "at its clean stop"},
 		{"head", flipped(single(prefixHead), 30), lost, "head of the blocks"},

@@ -133,18 +133,12 @@ func (s *store) options(readOnly bool) *pebble.Options {
 	}
 	opts.EventListener = &pebble.EventListener{
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
-			s.log.Error("ledger: damaged file", "dir", s.dir, "err", info.String())
 			if s.onDamage != nil {
 				s.onDamage(&DamageError{What: "file " + info.Path, Cause: info.Details})
 			}
 		},
 	}
 	s.reclaimer = database.NewReclaimer(s.disk, s.dir, opts)
-	opts.EventListener.BackgroundError = func(err error) {
-		if !database.FromSystem(err) { // the file system logs these
-			s.log.Warn("ledger: background work failed", "dir", s.dir, "err", err)
-		}
-	}
 	return opts
 }
 
