@@ -88,6 +88,11 @@ func Verify(dir string, report func(*ledger.DamageError)) error {
 	return ledger.Verify(vfs.Default, dir, consensus.Fold, report)
 }
 
+// VerifyRows is Verify for the rows.
+func VerifyRows(dir string, report func(error)) error {
+	return disk.Verify(vfs.Default, filepath.Join(dir, disk.Dir), report)
+}
+
 // CheckFormat returns a *database.FormatError if another version of the program wrote the log or the rows in a
 // group's directory, and this one cannot read them. It returns an *UnfinishedError if a restore has not ended there.
 // It changes and locks nothing, so a node may start meanwhile.

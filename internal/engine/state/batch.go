@@ -141,7 +141,7 @@ func (b *Batch) Abandon(n int, limit time.Duration) bool {
 // unwatch tells the watchdog that no procedure runs any more.
 func (b *Batch) unwatch() {
 	if b.watched {
-		_ = b.state.store.(Watchdog).Ends() // the next call writes the same file
+		_ = b.state.present().(Watchdog).Ends() // the next call writes the same file
 	}
 	b.watched = false
 }
@@ -201,7 +201,7 @@ func (b *Batch) request(j *job) bool {
 		b.finish(j, Entry{Result: ResultOlder, Answer: value.EncodeError(fmt.Errorf("the leader does not know the procedure %s", q.Procedure))})
 		return true
 	}
-	if dog, ok := b.state.store.(Watchdog); ok {
+	if dog, ok := b.state.present().(Watchdog); ok {
 		if deaths, err := dog.Begins(j.command.Session, j.command.Seq); err == nil && deaths >= maxDeaths {
 			err := fmt.Errorf("the procedure %s is refused: the leader's process has ended at least %d times during this call", q.Procedure, deaths)
 			b.finish(j, rejection(err))

@@ -33,6 +33,8 @@ type Store struct {
 	unflushed atomic.Int64 // bytes of the commits that are only in memory
 	cache     cache
 
+	damage atomic.Pointer[database.TableError] // see Damaged
+
 	whole   part          // the database
 	free    chan struct{} // has a token when parts has become empty
 	closing atomic.Bool
@@ -57,7 +59,7 @@ func (d *Store) options() *pebble.Options {
 		CompactionConcurrencyRange: func() (int, int) { return 1, 2 },
 		EventListener: &pebble.EventListener{
 			DataCorruption: func(info pebble.DataCorruptionInfo) {
-				d.fail(fmt.Errorf("file %s is damaged: %w", info.Path, info.Details))
+				d.damage.CompareAndSwap(nil, &database.TableError{Path: info.Path, Cause: info.Details}) // a reader of the row calls fail
 			},
 		},
 	}
@@ -132,6 +134,13 @@ func (d *Store) end(err error) (first bool) {
 	return first
 }
 
+// failure returns why commits are refused, or nil.
+func (d *Store) failure() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.failed
+}
+
 // fail also makes the next start set the rows aside, unless they were opened for reading only.
 func (d *Store) fail(err error) {
 	if d.end(err) && !d.readOnly {
@@ -145,11 +154,8 @@ func (d *Store) fail(err error) {
 // Commit applies writes. It sorts them, because Pebble adds neighbouring rows faster. It fails
 // once stored rows are damaged.
 func (d *Store) Commit(writes []state.Write) (err error) {
-	d.mu.Lock()
-	failed := d.failed
-	d.mu.Unlock()
-	if failed != nil {
-		return failed
+	if err := d.failure(); err != nil {
+		return err
 	}
 	defer func() {
 		if err != nil {
@@ -278,9 +284,7 @@ func (d *Store) close() error {
 	d.whole.of = nil
 	d.whole.Unlock()
 	err = errors.Join(err, d.db.Close())
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.failed != nil {
+	if d.failure() != nil {
 		return nil // the next start deletes the rows
 	}
 	return err

@@ -30,6 +30,7 @@ const Dir = "state"
 //	copy-I      a copy of the rows at index I
 //	from-I      pages of the checkpoint at index I, which are being received
 //	new         a database that is being made
+//	new-rows    a database that will replace damaged rows
 //	new-copy    a copy that is being made, perhaps at the same time
 //	new-table   a table that is being made
 //	running     which call runs, see watchdog
@@ -50,6 +51,7 @@ const (
 	copyPrefix    = "copy-"
 	fromPrefix    = "from-"
 	newName       = "new"
+	draftName     = "new-rows"
 	newCopyName   = "new-copy"
 	newTableName  = "new-table"
 	runningName   = "running"
@@ -157,7 +159,7 @@ func Open(fs vfs.FS, root string, files int, log *slog.Logger, entries Log) (*st
 }
 
 func (h *home) openState(log Log) (*state.State, error) {
-	for _, name := range []string{newName, newCopyName, newTableName} {
+	for _, name := range []string{newName, draftName, newCopyName, newTableName} {
 		if err := h.fs.RemoveAll(h.in(name)); err != nil {
 			return nil, err
 		}

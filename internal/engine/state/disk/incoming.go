@@ -2,7 +2,6 @@ package disk
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -154,38 +153,15 @@ func (in *incoming) wait() error {
 }
 
 func (in *incoming) Finish() (state.Store, error) {
-	if err := errors.Join(in.end(), in.wait()); err != nil {
-		return nil, err
-	}
-	if err := in.fs.RemoveAll(in.in(newName)); err != nil {
-		return nil, err
-	}
-	fresh, err := in.openStore(newName, false)
+	fresh, err := in.draft(newName)
 	if err != nil {
 		return nil, err
 	}
-	err = fresh.db.Ingest(context.Background(), in.tables) // durable when it returns
-	if err != nil && !database.FromSystem(err) {           // a table is damaged: the next session fetches all pages
-		err = errors.Join(err, in.fs.RemoveAll(in.dir))
+	store, err := fresh.Finish()
+	if err == nil {
+		_ = in.fs.RemoveAll(in.dir) // the next start deletes what is left
 	}
-	if err = errors.Join(err, fresh.db.Close()); err != nil {
-		return nil, err
-	}
-	number, err := in.numbers("")
-	if err != nil {
-		return nil, err
-	}
-	next := uint64(1)
-	if len(number) > 0 {
-		next = number[len(number)-1] + 1
-	}
-	if err := in.rename(newName, dirName("", next)); err != nil {
-		return nil, err
-	}
-	if err := in.fs.RemoveAll(in.dir); err != nil {
-		return nil, err
-	}
-	return in.openStore(dirName("", next), false)
+	return store, err
 }
 
 func (in *incoming) Close() error {
