@@ -46,7 +46,10 @@ type (
 
 // DamagedError says that what this node stored of a group is not what it wrote.
 //
-// From Group.Err it is mostly Repairable: close what is left of the group and
+// A running group repairs the damage that it finds in the background, and does not stop. It stops if it
+// needs the damaged data before that.
+//
+// From Group.Err the error is mostly Repairable: close what is left of the group and
 // Join again. Join repairs what it can, fetches damaged
 // blocks from the other members, and only then lets this node vote. From Join,
 // or with Repairable unset, what only this node knew is lost, and it must not vote

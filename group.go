@@ -146,8 +146,11 @@ func (n *Node) join(ctx context.Context, cfg GroupConfig, machines *state.Machin
 			return nil, errors.Join(err, g.net.Close(), g.member.Close())
 		}
 	}
+	scrub := groupdir.NewScrub(g.member)
+	scrub.Read, scrub.Ended = g.actors.ScrubRead, g.actors.ScrubEnded
 	g.actors.Start(network{g.net})
-	go g.closeAfterActors()
+	scrub.Start()
+	go g.closeAfterActors(scrub)
 	go g.monitor()
 	go g.verifyDaily()
 	g.backups.Start()
@@ -287,8 +290,9 @@ func (g *Group) rebond() {
 }
 
 // closeAfterActors closes everything when the actors have stopped, by themselves or by Close.
-func (g *Group) closeAfterActors() {
+func (g *Group) closeAfterActors(scrub *groupdir.Scrub) {
 	<-g.actors.Done()
+	scrub.Stop()
 	g.backups.Stop()
 	g.closeErr = errors.Join(g.net.Close(), g.member.Close())
 	g.node.stopped(g)

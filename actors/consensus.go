@@ -67,6 +67,7 @@ type raftActor struct {
 	saver      *address
 	coord      *address
 	replayView func() *replayView
+	wantsState func() bool      // see rowsMend.wanted
 	state      *state.State     // for the group's time
 	params     consensus.Config // what is the same at each opening of Raft
 	onLeader   func(*raftView)  // called when the leader has changed
@@ -124,6 +125,7 @@ type raftActor struct {
 	stateAt        time.Time // see lookForState; zero: never
 	slowAt         time.Time // when a sync last took slowDisk; zero: never
 	disks          disks
+	mend           *logMend
 	proofAt        time.Time // of the last proof that another process has this identity
 	duplicateSince time.Time // since when there is proof without a leader that counts this node; zero: there is none
 	refusedAt      time.Time // when a refused message was last logged
@@ -226,7 +228,7 @@ func (r *raftActor) open() error {
 }
 
 func (r *raftActor) tick(count int) {
-	if err := r.ledger.Damaged(); err != nil {
+	if err := r.ledger.Damaged(); err != nil && r.repairing { // the next opening repairs it again
 		r.fail(err)
 		return
 	}
@@ -261,6 +263,7 @@ func (r *raftActor) tick(count int) {
 		_ = r.core.HandOver(r.driver.SavedBy) // if there is no successor, this node still answers reads
 	}
 	r.checkDisks()
+	r.mend.tick()
 	if err := cmp.Or(r.core.Failed(), r.ledger.Failed()); err != nil {
 		r.fail(err)
 		return

@@ -6,6 +6,7 @@ import (
 
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/catchup"
+	"github.com/logmesh/logmesh/internal/engine/ledger"
 	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/status"
 )
@@ -26,11 +27,13 @@ type (
 	// syncWanted starts a session, or widens the running one.
 	syncWanted struct {
 		why    string
-		until  codec.Index // the session ends when the ledger has this index; 0: at the leader's head
-		behind uint64      // without until: skip the session unless the leader is more than this many blocks ahead
-		repair bool        // fill the holes of the ledger instead. Any peer may help: the ledger's own tree proves the blocks
-		state  bool        // fetch the group's state first, and then the log behind it
-		reply  *address    // gets syncDone
+		until  codec.Index  // the session ends when the ledger has this index; 0: at the leader's head
+		behind uint64       // without until: skip the session unless the leader is more than this many blocks ahead
+		repair bool         // fill the holes of the ledger instead. Any peer may help: the ledger's own tree proves the blocks
+		state  bool         // fetch the group's state first, and then the log behind it
+		mend   *ledger.Mend // with repair: fill its hole, while Raft runs
+		again  bool         // with state: the rows are damaged, so a checkpoint need not be ahead of them
+		reply  *address     // gets syncDone
 	}
 	// leaderSeen names the leader that consensus follows. It is empty if there is none.
 	leaderSeen struct{ peer codec.PeerID }
@@ -62,6 +65,7 @@ type coordinator struct {
 
 	// shared
 	view   atomic.Pointer[status.SyncStatus] // the running session, or the last one
+	mends  atomic.Bool                       // that session replaces damaged data, and the node lacks nothing meanwhile
 	totals atomic.Pointer[SyncTotals]
 	past   atomic.Pointer[[]endedSession] // newest first
 
@@ -196,7 +200,7 @@ func (c *coordinator) do(effect catchup.Effect) {
 		if s.state != nil {
 			c.storer.send(releasePages{session: s.id, first: e.First, pages: e.Blocks, into: s.state.incoming, reply: c.address})
 		} else {
-			c.storer.send(release{session: s.id, Release: e, fill: s.want.repair, reply: c.address})
+			c.storer.send(release{session: s.id, Release: e, fill: c.filler(s.want), reply: c.address})
 		}
 	case catchup.Broadcast:
 		if err := c.network.Broadcast(c.request(nil)); err != nil {
@@ -217,7 +221,7 @@ func (c *coordinator) do(effect catchup.Effect) {
 			}})
 		case !s.want.repair:
 			c.arrived()
-		case len(c.ledger.Holes()) > 0:
+		case len(c.filler(s.want).Holes()) > 0:
 			c.restart()
 		default:
 			c.finish(nil)

@@ -18,6 +18,10 @@ type Counts struct {
 	Reads         ReadCounts
 	Served        ServeCounts
 	Synced        SyncTotals
+	LogDamage     DamageCounts
+	RowsDamage    DamageCounts
+	Scrubs        uint64         // passes of the scrub that have ended
+	ScrubBytes    uint64         // that it has read
 	Mailboxes     map[string]int // waiting messages now, by actor; all fetchers count as one
 	ReplayTarget  codec.Index    // the machine may apply entries up to here, now
 	ReplayBytes   int64          // bytes of the entries on the way to replay, now

@@ -54,7 +54,8 @@
 // or a failed write, stops the group on this node with the reason. No actor is ever
 // restarted without its state.
 //
-// A damaged ledger stops the group too. The owner opens the ledger again, which
+// Damage that is found in the background is repaired while the group runs: see logMend
+// and rowsMend. An actor that needs damaged data stops the group. The owner opens the ledger again, which
 // repairs it. A sync session for each hole then fetches the missing blocks, before Raft
 // is opened.
 //

@@ -198,6 +198,8 @@ func (g *Group) spawn() {
 	case cfg.Hold != nil:
 		g.consensus.founding, g.consensus.hold = cfg.Hold(), cfg.Hold
 	}
+	g.consensus.mend, g.consensus.wantsState = newLogMend(g.consensus, cfg.KeepLog < 0, g.logOf("ledger")), r.mend.wanted.Load
+	r.mend.log = g.logOf("state")
 	g.provider.spawn(g.provider, g.fail)
 	g.replay.spawn(g.replay, g.fail)
 	store.spawn(store, g.fail)

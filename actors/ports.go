@@ -132,6 +132,7 @@ type Ledger interface {
 	Prune(keep uint64, floor codec.Index) (blocks uint64, err error)
 
 	Damaged() error
+	BeginMend() (*ledger.Mend, error)
 	Failed() error
 	Full(now time.Time) bool
 	Spent(now time.Time) bool

@@ -1,6 +1,10 @@
 package actors
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/logmesh/logmesh/codec"
+)
 
 // sync starts a sync session. syncDone follows.
 func (r *raftActor) sync(w syncWanted) {
@@ -20,7 +24,11 @@ func (r *raftActor) begin() {
 	case r.repairing:
 		r.Publish()
 		r.Readable(r.ledger.Whole())
-		r.sync(syncWanted{why: "blocks were damaged here", repair: true})
+		if r.alone() {
+			r.skip()
+		} else {
+			r.sync(syncWanted{why: "blocks were damaged here", repair: true})
+		}
 	case !r.ledger.HasRaftView():
 		r.Publish()
 		r.sync(syncWanted{why: "this node is new"})
@@ -37,6 +45,9 @@ func (r *raftActor) begin() {
 // MsgSnap steps it.
 func (r *raftActor) syncDone(err error) {
 	r.syncing, r.syncFor = false, 0
+	if r.mend.fetching {
+		r.mend.fetched(err)
+	}
 	switch {
 	case r.repairing && err != nil:
 		r.skip()
@@ -101,31 +112,49 @@ func (r *raftActor) lookForLeader(ticks int) {
 	}
 }
 
-// lookForState fetches the group's state if the log begins behind this node's rows, which were damaged.
+// lookForState fetches the group's state if this node's rows are damaged, or were, and the log cannot make them again.
 func (r *raftActor) lookForState() {
-	now := r.sched.Now()
-	if v := r.replayView(); v != nil && v.applied < r.ledger.Begin().Index && !r.syncing && now.Sub(r.stateAt) >= stateRetry {
+	now, v := r.sched.Now(), r.replayView()
+	if v == nil || r.syncing || now.Sub(r.stateAt) < stateRetry {
+		return
+	}
+	if v.applied < r.ledger.Begin().Index {
 		r.stateAt = now
 		r.sync(syncWanted{why: "the rows of this node are gone, and its log begins later", state: true})
+	} else if r.core != nil && r.wantsState() {
+		r.stateAt = now
+		r.sync(syncWanted{why: "the rows of this node are damaged", state: true, again: true})
 	}
+}
+
+// alone reports whether this node is the only member.
+func (r *raftActor) alone() bool {
+	members := r.members().Members
+	return len(members) == 1 && members[0].Peer == r.self
+}
+
+// durable begins to flush the rows, and calls done with the index that they have after a crash.
+func (r *raftActor) durable(done func(codec.Index, error)) {
+	r.replay.send(run(func() { // only replay may call these
+		_ = r.state.StartFlush() // later errors are the same
+		durable, err := r.state.Durable()
+		r.post(func() { done(durable, err) })
+	}))
 }
 
 // skip lets the log begin behind the missing blocks, because no peer has them, if the rows have all that was in
 // them. Otherwise this node asks again.
 func (r *raftActor) skip() {
-	r.replay.send(run(func() {
-		durable, err := r.state.Durable() // which only replay may call
-		r.post(func() {
-			done := false
-			if err == nil {
-				done, err = r.ledger.Skip(durable)
-			}
-			if done {
-				r.log.Info("nobody has the damaged blocks any more; the log begins behind them", "index", uint64(r.ledger.Begin().Index))
-			} else if err != nil {
-				r.log.Warn("the log does not begin behind the damaged blocks", "err", err)
-			}
-			r.after(syncRetry, r.begin)
-		})
-	}))
+	r.durable(func(durable codec.Index, err error) {
+		done := false
+		if err == nil {
+			done, err = r.ledger.Skip(durable)
+		}
+		if done {
+			r.log.Info("nobody has the damaged blocks any more; the log begins behind them", "index", uint64(r.ledger.Begin().Index))
+		} else if err != nil {
+			r.log.Warn("the log does not begin behind the damaged blocks", "err", err)
+		}
+		r.after(syncRetry, r.begin)
+	})
 }

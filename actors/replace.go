@@ -21,6 +21,10 @@ type replaceState struct {
 // replace goes on with the state of a checkpoint, unless replay has come further meanwhile. No entries are
 // applied while the disk takes the pages.
 func (r *replayer) replace(m replaceState) {
+	if m.at <= r.applied() && r.mend.wanted.Load() {
+		r.mend.from(m.pages, func() { m.done(nil) })
+		return
+	}
 	if m.at < r.applied() {
 		m.done(m.pages.Close())
 		return
@@ -30,16 +34,12 @@ func (r *replayer) replace(m replaceState) {
 		m.done(fmt.Errorf("store the group's state: %w", errors.Join(err, m.pages.Close())))
 		return
 	}
-	old, err := r.state.Replace(r.sched.Now(), store)
-	if err != nil {
-		r.die(err)
+	if r.replaceStore(store); r.dead {
 		return
 	}
-	r.sched.Go(func() {
-		if err := old.Detach(); err != nil {
-			r.log.Warn("the old rows were not deleted", "err", err)
-		}
-	})
+	if r.mend.wanted.Load() {
+		r.mend.end(nil)
+	}
 	r.log.Info("the state was replaced by a checkpoint of the other members", "index", uint64(r.applied()))
 	r.target = max(r.target, r.applied())
 	r.execution.executor.Applied()
@@ -56,6 +56,20 @@ func (r *replayer) replace(m replaceState) {
 			r.continueReplay()
 			m.done(nil)
 		})
+	})
+}
+
+// replaceStore goes on with other rows, and deletes the old ones once nobody reads them.
+func (r *replayer) replaceStore(store state.Store) {
+	old, err := r.state.Replace(r.sched.Now(), store)
+	if err != nil {
+		r.die(err)
+		return
+	}
+	r.sched.Go(func() {
+		if err := old.Detach(); err != nil {
+			r.log.Warn("the old rows were not deleted", "err", err)
+		}
 	})
 }
 

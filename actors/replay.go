@@ -48,8 +48,8 @@ type replayView struct {
 }
 
 // replayer is the replay actor. It owns the state. It accepts entries from Raft and from the
-// ledger, in any order, and applies each once. Two parts of it have files of their own: execution and
-// checkpoints.
+// ledger, in any order, and applies each once. These parts of it have files of their own: execution,
+// checkpoints, reclaim and rowsMend.
 type replayer struct {
 	// set once
 	env
@@ -79,6 +79,7 @@ type replayer struct {
 	execution   execution
 	checkpoints checkpoints
 	reclaim     reclaim
+	mend        rowsMend
 
 	settle  func(*state.Origin, func())              // raftActor.settle
 	missed  func(func(codec.SessionID, uint64) bool) // client.missed
@@ -100,6 +101,7 @@ func (r *replayer) Receive(m any) {
 			<-r.reading // the ledger may be closed after this returns
 		}
 		r.checkpoints.stop()
+		r.mend.stop()
 		return
 	}
 	if r.dead {
@@ -113,6 +115,7 @@ func (r *replayer) Receive(m any) {
 		r.publish() // the state may have all of the log
 		r.prune()
 		r.reclaim.start(r)
+		r.mend.start(r)
 		r.prepare()
 	case committed:
 		r.committed(m)

@@ -57,6 +57,7 @@ func (c *coordinator) wanted(w syncWanted) {
 		return
 	}
 	c.sessions++
+	c.mends.Store(w.mend != nil || w.again && w.state)
 	plan := catchup.Config{
 		Session: c.nonce(), Self: c.self, From: c.ledger.Head().Blocks,
 		Window: c.window, Lease: c.sessions << 32, // distinct numbers reveal late messages of earlier sessions
@@ -65,7 +66,7 @@ func (c *coordinator) wanted(w syncWanted) {
 	if w.repair {
 		plan.Patience = repairPatience
 	}
-	if w.repair && !c.aimAtHole(&plan) {
+	if w.repair && !c.aimAtHole(&plan, c.filler(w)) {
 		w.reply.send(syncDone{})
 		return
 	}
@@ -98,12 +99,29 @@ func (c *coordinator) wanted(w syncWanted) {
 	}
 }
 
+// filler is a log with damaged blocks.
+type filler interface {
+	Holes() []codec.BlockRange
+	Fill(first uint64, blocks [][]byte) error
+}
+
+// filler returns the log whose holes a session fills, or nil if it is no repair.
+func (c *coordinator) filler(w syncWanted) filler {
+	switch {
+	case !w.repair:
+		return nil
+	case w.mend != nil:
+		return w.mend
+	}
+	return c.ledger
+}
+
 // aimAtHole configures a plan for the first hole of the ledger. It returns false if
 // there is none. Any bonded peer may fill the hole, and no majority has to agree on a
 // root. The ledger's own leaf proves each block. If the leaf was lost too, the ledger's
 // root proves the whole when all blocks are back.
-func (c *coordinator) aimAtHole(plan *catchup.Config) bool {
-	holes := c.ledger.Holes()
+func (c *coordinator) aimAtHole(plan *catchup.Config, log filler) bool {
+	holes := log.Holes()
 	if len(holes) == 0 {
 		return false
 	}

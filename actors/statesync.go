@@ -75,7 +75,11 @@ func (c *coordinator) leastCheckpoint() codec.Index {
 	newest, _ := c.s.state.choice.Newest()
 	block, rows := c.s.sizes()
 	behind := codec.Index(max(leastLog, rows) / max(block, 1) * codec.BlockEntries)
-	return max(c.applied()+1, c.ledger.Begin().Index, newest-min(newest, behind))
+	least := c.applied() + 1
+	if c.s.want.again {
+		least = 1
+	}
+	return max(least, c.ledger.Begin().Index, newest-min(newest, behind))
 }
 
 // askForState asks all peers for their checkpoints, and to make one. While the pages are on their way, it asks those

@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -55,6 +56,8 @@ func (g *Group) Status() status.Status {
 	for _, m := range raft.members.Members {
 		s.Members = append(s.Members, g.memberStatus(m, &s, &raft, &replay, now))
 	}
+	counts := g.counters.read()
+	s.Damage = cmp.Or(counts.RowsDamage.problem("state", now), counts.LogDamage.problem("log", now))
 	s.Stalled = g.stalled(&raft, now)
 	s.Phase = g.phase(&s, &raft, &replay)
 	if s.Phase == status.PhaseReplaying {
@@ -114,7 +117,7 @@ func (g *Group) phase(s *status.Status, raft *raftView, replay *replayView) stat
 		return status.PhaseStopped
 	case s.Missing > 0:
 		return status.PhaseRepairing
-	case s.Sync != nil && s.Sync.Needed > 0 && (!raft.open || s.Sync.Needed > s.Sync.Done):
+	case s.Sync != nil && s.Sync.Needed > 0 && (!raft.open || s.Sync.Needed > s.Sync.Done && !g.coordinator.mends.Load()):
 		return status.PhaseCatchingUp
 	case !raft.open || raft.role == 0:
 		return status.PhaseJoining

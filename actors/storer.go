@@ -15,7 +15,7 @@ type (
 	release struct {
 		session uint64
 		catchup.Release
-		fill  bool // they fill a hole
+		fill  filler // they fill its hole; nil: they extend the log
 		reply *address
 	}
 	// releasePages asks the storer to store pages of a checkpoint, which arrive in order.
@@ -102,8 +102,8 @@ func (s *storer) release(m release) {
 	before := s.ledger.Whole()
 	var blocks []ledger.Block
 	var err error
-	if m.fill {
-		err = s.ledger.Fill(m.First, m.Blocks)
+	if m.fill != nil {
+		err = m.fill.Fill(m.First, m.Blocks)
 	} else {
 		blocks, err = s.store(m)
 	}

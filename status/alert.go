@@ -16,6 +16,7 @@ func (a Alert) String() string { return a.Text }
 const (
 	AlertStopped        = "stopped"         // the group stopped on this node
 	AlertBlocksMissing  = "blocks-missing"  // blocks were damaged here
+	AlertDiskDamaged    = "disk-damaged"    // files are damaged here, and the node cannot repair them, or has had to twice
 	AlertLogDispute     = "log-dispute"     // members hold different logs
 	AlertLogEnded       = "log-ended"       // the group was recovered without this node
 	AlertDiskFull       = "disk-full"       // less disk space is free than the reserve
@@ -39,7 +40,7 @@ const (
 // Alerts returns the ids of all alerts, the most important first.
 func Alerts() []string {
 	return []string{
-		AlertStopped, AlertLogEnded, AlertLogDiffers, AlertLogDispute, AlertStateDiffers, AlertDuplicate, AlertDiskFull, AlertBlocksMissing,
+		AlertStopped, AlertLogEnded, AlertLogDiffers, AlertLogDispute, AlertStateDiffers, AlertDuplicate, AlertDiskFull, AlertBlocksMissing, AlertDiskDamaged,
 		AlertNoQuorum, AlertNoLeader, AlertKeyDiffers, AlertMachineDiffers, AlertVersionDiffers, AlertPeerLied, AlertSyncStalled, AlertMemberDown,
 		AlertClockGap, AlertClockDiffers, AlertBackupOld, AlertDiskSlow,
 	}

@@ -90,6 +90,8 @@ type Status struct {
 
 	ClockGap   time.Duration `json:"-"` // a step of the wall clocks by which rows would have expired; 0: there is none
 	ClockAhead time.Duration `json:"-"` // of this node's wall clock, if it differs from the group's by more than a day
+	// Damage says what a person must do about damaged files of this node; empty: nothing.
+	Damage string `json:"-"`
 	// Stalled says that the log or the rows have taken no write for 10 s, although one waits. The phase is PhaseReplaying then.
 	Stalled bool `json:"-"`
 }

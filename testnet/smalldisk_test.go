@@ -1,6 +1,8 @@
 package testnet
 
 import (
+	"crypto/rand"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/client"
 	"github.com/logmesh/logmesh/internal/engine/ledger"
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/testing/longtest"
@@ -47,6 +50,7 @@ func (d *smallDisk) filler() string { return filepath.Join(d.path, "filler") }
 // fill takes the disk's space until less than the reserve is left.
 func (d *smallDisk) fill(t *testing.T) {
 	t.Helper()
+	require.NoError(t, os.RemoveAll(d.filler()))
 	free, _, err := ledger.DiskSpace(d.path)
 	require.NoError(t, err)
 	f, err := os.OpenFile(d.filler(), os.O_CREATE|os.O_WRONLY, 0o600)
@@ -61,6 +65,56 @@ func (d *smallDisk) fill(t *testing.T) {
 func (d *smallDisk) free(t *testing.T) {
 	t.Helper()
 	require.NoError(t, os.Remove(d.filler()))
+}
+
+// S6: the disks of three voters are full, and all crash. Each node then takes deletes, also with an id of the request. The
+// space comes back without a further write, and then writes go on.
+func TestDeleteOnFullDisks(t *testing.T) {
+	longtest.Skip(t)
+	t.Parallel()
+	const keys = 100
+	disks := map[*node]*smallDisk{}
+	m := newMesh(t, 3, func(n *node) { disks[n] = newSmallDisk(t, n) })
+	m.lead()
+	if disks[m.nodes[0]] == nil {
+		t.Skip("no right to mount a small file system")
+	}
+	through := func(i int) *client.Client {
+		c, err := client.New(client.Config{Addrs: []string{m.nodes[i].Ready().API}})
+		require.NoError(t, err)
+		return c
+	}
+	key, value := func(i int) string { return fmt.Sprint("k", i*37%keys) }, make([]byte, 1_000_000)
+	for i := range keys {
+		_, _ = rand.Read(value)
+		require.NoError(t, through(0).Put(t.Context(), key(i), value))
+	}
+	agree(t, m.nodes)
+	for _, n := range m.nodes {
+		n.kill()
+	}
+	for _, n := range m.nodes {
+		disks[n].fill(t)
+		n.start("--keep-log", "all") // or the log would make room
+	}
+	for _, n := range m.nodes {
+		n.until("is online", online)
+		disks[n].fill(t) // the start has deleted old files
+		n.until("says that its disk is full", isFull)
+	}
+	require.ErrorContains(t, (<-putLater(m.nodes[1], patience, "k", "v")).err, "disk full")
+	for i := range keys * 3 / 4 {
+		require.NoError(t, through(i%3).Delete(t.Context(), key(i)))
+	}
+	for _, n := range m.nodes {
+		n.until("has room", func(st logmesh.Status) bool { return !isFull(st) && st.StateBytes < keys/3<<20 })
+	}
+	put(t, m.nodes[2], "k", "v")
+	agree(t, m.nodes)
+}
+
+func isFull(st logmesh.Status) bool {
+	return slices.ContainsFunc(st.Alerts, func(a logmesh.Alert) bool { return a.ID == status.AlertDiskFull })
 }
 
 // S6: a leader whose disk is nearly full takes no writes, says so, hands over, and
@@ -78,9 +132,7 @@ func TestSmallDisk(t *testing.T) {
 	put(t, full, "k", "before")
 	filled := time.Now()
 	disks[full].fill(t)
-	full.until("says that its disk is full", func(st logmesh.Status) bool {
-		return slices.ContainsFunc(st.Alerts, func(a logmesh.Alert) bool { return a.ID == status.AlertDiskFull })
-	})
+	full.until("says that its disk is full", isFull)
 	full.until("follows another", func(st logmesh.Status) bool { return online(st) && st.Role != "leader" })
 	t.Logf("handed over %v after the disk was full", time.Since(filled).Round(time.Millisecond))
 	v, err := full.API().Get(t.Context(), "k", api.Local)

@@ -58,7 +58,7 @@ func TestAlertsLast(t *testing.T) {
 func TestEveryAlert(t *testing.T) {
 	now := time.Now()
 	s := &status.Status{
-		Open: true, Role: "voter", Missing: 1, Full: true, SlowAt: now, Error: "it broke",
+		Open: true, Role: "voter", Missing: 1, Full: true, Damage: "it rots", SlowAt: now, Error: "it broke",
 		Members: []status.MemberStatus{
 			{Peer: "me", Self: true, Connected: true, Digest: codec.BlockDigest{Block: 3, Digest: codec.Digest{1}}},
 			{Peer: "odd", Connected: true, Digest: codec.BlockDigest{Block: 3, Digest: codec.Digest{2}}},

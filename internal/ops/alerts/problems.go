@@ -40,8 +40,11 @@ func ownProblems(s *status.Status, now time.Time) (out []problem) {
 		raise(status.AlertBlocksMissing, "%d damaged blocks are missing, from index %d on: fetching them from peers; "+
 			"until then this node does not vote, and reads here are as of an earlier index", s.Missing, s.Whole+1)
 	}
+	if s.Damage != "" {
+		raise(status.AlertDiskDamaged, "%s", s.Damage)
+	}
 	if s.Full {
-		raise(status.AlertDiskFull, "disk full: nothing is acknowledged here until space is freed")
+		raise(status.AlertDiskFull, "disk full: only deletes are taken here until there is room; delete rows, free space, or keep less of the log")
 	}
 	if s.Stalled {
 		out = append(out, problem{

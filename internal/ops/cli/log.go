@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/spf13/cobra"
@@ -109,17 +110,23 @@ func (a *app) logStat() *cobra.Command {
 func (a *app) logVerify() *cobra.Command {
 	return onLedger(&cobra.Command{
 		Use: "verify DIR", Short: "Find damage",
-		Long: `Read the whole log and list all damage, with the index where it starts. The command fails if there
-is any.
+		Long: `Read the whole log and the rows, and list all damage, with the index where it starts. The command
+fails if there is any.
 
-The next start of the node repairs the log, and fetches damaged blocks from other members. If data is
-lost that no other member has, the node refuses to start, and explains how to return as a new member.`,
+After its next start, the node finds the same damage in the background and repairs it, with blocks or
+rows from other members. If data is lost that no other member has, the node raises an alert or refuses
+to start, and says what to do.`,
 	}, func(dir string) error {
 		found := 0
-		err := groupdir.Verify(dir, func(d *ledger.DamageError) {
+		report := func(damage error) {
 			found++
-			_, _ = fmt.Fprintln(a.out, d) // the exit status counts
-		})
+			line, _, _ := strings.Cut(damage.Error(), "\n") // the database adds details
+			_, _ = fmt.Fprintln(a.out, line)                // the exit status counts
+		}
+		err := groupdir.Verify(dir, func(d *ledger.DamageError) { report(d) })
+		if err == nil {
+			err = groupdir.VerifyRows(dir, report)
+		}
 		if err != nil {
 			return err
 		}

@@ -187,7 +187,8 @@ func (s store) Holes() []codec.BlockRange                   { return nil }
 func (s store) LeafOf(uint64) (leaf codec.Hash, known bool) { return leaf, false }
 func (s store) Fill(uint64, [][]byte) error                 { return errors.New("no block is missing") }
 
-func (s store) Skip(codec.Index) (bool, error) { return false, errors.New("no block is missing") }
-func (s store) Reclaim(bool)                   {}
-func (s store) Damaged() error                 { return nil }
-func (s store) GiveUp(error)                   {} // the run ends with a violation anyway
+func (s store) Skip(codec.Index) (bool, error)   { return false, errors.New("no block is missing") }
+func (s store) Reclaim(bool)                     {}
+func (s store) BeginMend() (*ledger.Mend, error) { return nil, errors.ErrUnsupported }
+func (s store) Damaged() error                   { return nil }
+func (s store) GiveUp(error)                     {} // the run ends with a violation anyway

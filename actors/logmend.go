@@ -1,0 +1,138 @@
+package actors
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/ledger"
+)
+
+const (
+	// The rows have flushTries times flushRetry to become durable beyond damaged blocks that nobody has.
+	flushRetry = 100 * time.Millisecond
+	flushTries = 100
+)
+
+var (
+	errNoPeer  = errors.New("no other member is connected that could send the damaged blocks: start one")
+	errArchive = errors.New("no other member has the damaged blocks, and this node keeps the whole log: " +
+		"start it once without `--keep-log all`, and its log begins behind them")
+	errNeeded = errors.New("no other member has the damaged blocks, and the stored rows lack their entries: back up the group")
+)
+
+// logMend repairs the damaged ledger of a running member, which goes on voting and serving; see ledger.Mend. Damaged
+// blocks come from other members. If nobody has them, the log begins behind them. It works in the consensus actor.
+type logMend struct {
+	attempts
+	raft    *raftActor
+	archive bool // the log must keep its beginning
+
+	mend     *ledger.Mend
+	fetching bool // the running sync session is for mend
+}
+
+func newLogMend(r *raftActor, archive bool, log *slog.Logger) *logMend {
+	return &logMend{raft: r, archive: archive, attempts: attempts{env: &r.env, log: log, part: "log", counts: func(c *Counts) *DamageCounts { return &c.LogDamage }}}
+}
+
+// tick begins a repair if the ledger is damaged. Raft is open.
+func (m *logMend) tick() {
+	if !m.begin(m.env.ledger.Damaged()) {
+		return
+	}
+	m.env.sched.Go(func() {
+		mend, err := m.env.ledger.BeginMend()
+		m.env.post(func() {
+			m.mend = mend
+			m.copy(err)
+		})
+	})
+}
+
+// copy copies the blocks up to the next damaged one, unless the last step has ended with an error.
+func (m *logMend) copy(err error) {
+	if err != nil {
+		m.end(err)
+		return
+	}
+	mend := m.mend
+	m.env.sched.Go(func() {
+		err := mend.Copy()
+		m.env.post(func() {
+			switch {
+			case err != nil:
+				m.end(err)
+			case len(mend.Holes()) == 0:
+				m.end(mend.Finish())
+			case m.raft.alone():
+				m.skip(flushTries)
+			default:
+				m.fetch()
+			}
+		})
+	})
+}
+
+// fetch asks the other members for the damaged blocks, when no other session runs.
+func (m *logMend) fetch() {
+	if m.raft.syncing {
+		m.env.after(syncRetry, m.fetch)
+		return
+	}
+	m.fetching = true
+	m.raft.sync(syncWanted{why: "blocks are damaged here", repair: true, mend: m.mend})
+}
+
+// fetched goes on after the session.
+func (m *logMend) fetched(err error) {
+	m.fetching = false
+	members := m.raft.members()
+	switch {
+	case err == nil:
+		m.copy(nil)
+	case !slices.ContainsFunc(m.env.network.Bonds(), func(p codec.PeerID) bool { _, ok := members.ByPeer(p); return ok }):
+		m.end(errNoPeer)
+	default:
+		m.skip(flushTries)
+	}
+}
+
+// skip lets the new log begin behind the damaged blocks, once the rows have them durably.
+func (m *logMend) skip(tries int) {
+	if m.archive {
+		m.end(errArchive)
+		return
+	}
+	m.raft.durable(func(durable codec.Index, err error) {
+		done := false
+		if err == nil {
+			done, err = m.mend.Skip(durable)
+		}
+		switch {
+		case done && err == nil:
+			m.log.Info("nobody has the damaged blocks any more; the log will begin behind them")
+			m.copy(nil)
+		case err != nil:
+			m.end(err)
+		case tries == 0:
+			m.end(errNeeded)
+		default:
+			m.env.after(flushRetry, func() { m.skip(tries - 1) })
+		}
+	})
+}
+
+// end ends the attempt.
+func (m *logMend) end(err error) {
+	if m.mend != nil {
+		m.mend.Cancel()
+	}
+	if m.mend = nil; err != nil {
+		m.failed(err)
+	} else {
+		m.repaired()
+	}
+}
