@@ -49,8 +49,14 @@ func TestMisplacedSecrets(t *testing.T) {
 	file, nowhere := filepath.Join(dir, "settings.toml"), "unix:"+filepath.Join(dir, "none")
 	for input, part := range misplaced() {
 		for _, args := range [][]string{
-			{input}, {"run", input}, {"kv", input}, {"status", "--" + input}, {"key", "status", "--node", nowhere, "--wait", input},
-			{"status", "--node", nowhere, "--token-file", input}, {"doctor", "--data", input}, {"log", "stat", input},
+			{input},
+			{"run", input},
+			{"kv", input},
+			{"status", "--" + input},
+			{"key", "status", "--node", nowhere, "--wait", input},
+			{"status", "--node", nowhere, "--token-file", input},
+			{"doctor", "--data", input},
+			{"log", "stat", input},
 		} {
 			require.NotContains(t, said(args...), part, args)
 		}

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -90,9 +91,10 @@ func isMixed(word string) bool {
 
 // missingPart returns the end of a path that does not exist.
 func missingPart(path string) string {
-	for end := len(path); end > 0; end = strings.LastIndexAny(path[:end], "/"+string(os.PathSeparator)) {
+	slashed := filepath.ToSlash(path)
+	for end := len(path); end > 0; end = strings.LastIndex(slashed[:end], "/") {
 		if _, err := os.Lstat(path[:end]); err == nil {
-			return strings.TrimLeft(path[end:], "/"+string(os.PathSeparator))
+			return path[min(end+1, len(path)):]
 		}
 	}
 	return path
