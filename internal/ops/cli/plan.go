@@ -60,8 +60,8 @@ func (a *app) plan(f runFlags) (p plan, err error) {
 		err = errors.Join(err, usagef("%v is for --found: a group's founding decides it", t.Lookup("voters").Origin))
 	}
 	for _, name := range []string{"backup-every", "backup-keep"} {
-		if origin := t.Lookup(name).Origin; origin.Source != config.FromDefault && p.group.Backups.Dir == "" {
-			err = errors.Join(err, usagef("%v is for --backup-dir, which is missing", origin))
+		if s := t.Lookup(name); s.Given() && p.group.Backups.Dir == "" {
+			err = errors.Join(err, usagef("%v is for --backup-dir, which is missing", s.Origin))
 		}
 	}
 	err = errors.Join(err, p.checkNames(t), p.loadMembership(t.Lookup("role").Origin.Source != config.FromDefault))

@@ -115,7 +115,7 @@ func (h leveled) WithGroup(name string) slog.Handler {
 // Subsystems lists the parts of a node with a log level of their own. docs/logs.md describes
 // them.
 var Subsystems = []string{
-	"actors", "api", "catchup", "consensus", "gossip", "group", "ledger", "libp2p", "mesh", "p2p", "provider", "replay", "state",
+	"actors", "api", "backup", "catchup", "consensus", "gossip", "group", "ledger", "libp2p", "mesh", "p2p", "provider", "replay", "state",
 }
 
 // Levels has the minimum level of the log: a default, and exceptions by subsystem. The
