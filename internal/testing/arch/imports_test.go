@@ -85,7 +85,7 @@ var layers = []layer{
 	{"examples/browser", []string{"admin", "client", "internal/ops/web/webtest", "."}},
 	{"examples/python", []string{"admin", "client"}},
 	{"examples/...", []string{"machine", "mesh", "collections", "."}},
-	{"internal/testing/promises/member", []string{"codec", "machine", "mesh", "collections", "."}}, // a program of a user
+	{"internal/testing/promises/member", []string{"client", "codec", "machine", "mesh", "collections", "."}}, // a program of a user
 	{"internal/testing/promises", []string{"..."}},
 	{"internal/testing/virtual", []string{"..."}},
 	{"internal/ops/cli/...", []string{"..."}},

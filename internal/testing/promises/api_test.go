@@ -1,12 +1,14 @@
 package promises
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -18,39 +20,76 @@ var private = regexp.MustCompile(`^(package )?(\./|` + module + `/)(actors|bench
 // TestGoAPI: all exported names of the public packages have their type.
 func TestGoAPI(t *testing.T) {
 	start(t)
-	tool := filepath.Join(cache, "apidiff")
-	old := source(t, released)
-	api := filepath.Join(old, "api")
-	if _, err := os.Stat(api); err != nil {
-		output(t, old, tool, "-m", "-w", api+".part", module)
-		require.NoError(t, os.Rename(api+".part", api))
-	}
-	now := filepath.Join(t.TempDir(), "api")
+	tool, now := filepath.Join(cache, "apidiff"), filepath.Join(t.TempDir(), "api")
 	output(t, repository, tool, "-m", "-w", now, module)
-	for _, line := range strings.Split(output(t, repository, tool, "-m", "-incompatible", api, now), "\n") {
-		if change, ok := strings.CutPrefix(line, "- "); ok && !private.MatchString(change) {
-			t.Error(change)
+	eachRelease(t, func(t *testing.T, commit string) {
+		old := source(t, commit)
+		api := filepath.Join(old, "api")
+		if _, err := os.Stat(api); err != nil {
+			output(t, old, tool, "-m", "-w", api+".part", module)
+			require.NoError(t, os.Rename(api+".part", api))
 		}
+		for _, line := range strings.Split(output(t, repository, tool, "-m", "-incompatible", api, now), "\n") {
+			if change, ok := strings.CutPrefix(line, "- "); ok && !private.MatchString(change) {
+				t.Error(change)
+			}
+		}
+	})
+}
+
+// The packages for users are not private.
+func TestPackagesForUsers(t *testing.T) {
+	for _, name := range []string{"machine", "machine/machinetest", "collections", "mesh", "mesh/meshtest", "client", "admin", "status", "logmeshtest", "codec"} {
+		require.NotRegexp(t, private, "./"+name+".New: removed")
+		page, err := os.ReadFile(filepath.Join(repository, "docs", "upgrading.md"))
+		require.NoError(t, err)
+		require.Contains(t, string(page), "`"+name+"`")
 	}
 }
 
 // TestHTTPAPI: the API has all routes, parameters and fields.
 func TestHTTPAPI(t *testing.T) {
 	start(t)
-	const before, now = "internal/api/openapi.json", "internal/ops/api/openapi.json"
-	_, err := try(t, repository, filepath.Join(cache, "oasdiff"), "breaking", "--format", "singleline", "--fail-on", "ERR",
-		filepath.Join(source(t, released), before), now)
-	require.NoError(t, err)
+	const now = "internal/ops/api/openapi.json"
+	eachRelease(t, func(t *testing.T, commit string) {
+		before := cmp.Or(map[string]string{first: "internal/api/openapi.json"}[commit], now)
+		output(t, repository, filepath.Join(cache, "oasdiff"), "breaking", "--format", "singleline", "--fail-on", "ERR",
+			filepath.Join(source(t, commit), before), now)
+	})
 }
 
-// TestExamples: the examples of the release, which are programs of users, pass their tests with this version.
+// copyExamples copies the examples of all releases into dir, each version once. It leaves out those that
+// need a harness of the project, as the one in a browser does.
+func copyExamples(t *testing.T, dir string) {
+	seen := map[string]bool{}
+	for _, commit := range releases {
+		old := source(t, commit)
+		paths, err := filepath.Glob(filepath.Join(old, "examples", "*", "*"))
+		require.NoError(t, err)
+		files := map[string][]string{old: {filepath.Join(old, "example_test.go")}}
+		for _, file := range paths {
+			files[filepath.Dir(file)] = append(files[filepath.Dir(file)], file)
+		}
+		for folder, names := range files {
+			content, all := fstest.MapFS{}, ""
+			for _, name := range names {
+				text, err := os.ReadFile(name)
+				require.NoError(t, err)
+				content[filepath.Base(name)], all = &fstest.MapFile{Data: text}, all+string(text)
+			}
+			if !seen[all] && !strings.Contains(all, module+"/internal/") {
+				require.NoError(t, os.CopyFS(filepath.Join(dir, commit[:7], strings.TrimPrefix(folder, old)), content))
+			}
+			seen[all] = true
+		}
+	}
+}
+
+// TestExamples: the examples of the releases, which are programs of users, pass their tests with this version.
 func TestExamples(t *testing.T) {
 	start(t)
-	old, dir := source(t, released), t.TempDir()
-	require.NoError(t, os.CopyFS(filepath.Join(dir, "examples"), os.DirFS(filepath.Join(old, "examples"))))
-	example, err := os.ReadFile(filepath.Join(old, "example_test.go"))
-	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "example_test.go"), example, 0o644))
+	dir := t.TempDir()
+	copyExamples(t, dir)
 
 	mod, err := os.ReadFile(filepath.Join(repository, "go.mod"))
 	require.NoError(t, err)
@@ -63,6 +102,8 @@ func TestExamples(t *testing.T) {
 	sums, err := fs.ReadFile(os.DirFS(repository), "go.sum")
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "go.sum"), sums, 0o644))
-	_, err = try(t, dir, "go", "test", "-mod=mod", "./...")
-	require.NoError(t, err)
+	passed := output(t, dir, "go", "test", "-mod=mod", "./...")
+	for _, example := range []string{first[:7] + "/examples/bank", second[:7] + "/examples/invite"} {
+		require.Contains(t, passed, "ok  \tuser/"+example)
+	}
 }

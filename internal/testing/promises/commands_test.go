@@ -15,10 +15,15 @@ import (
 // TestCommandLine: the program has all commands, flags and settings, with the same defaults.
 func TestCommandLine(t *testing.T) {
 	start(t)
-	old, now := program(t, released), program(t, "")
-	before, after := map[string]string{}, map[string]string{}
-	describe(t, before, old)
+	now, after := program(t, ""), map[string]string{}
 	describe(t, after, now)
+	eachRelease(t, func(t *testing.T, commit string) { compareCommands(t, program(t, commit), now, after) })
+}
+
+// compareCommands compares an old program with the present one, which after describes.
+func compareCommands(t *testing.T, old, now string, after map[string]string) {
+	before := map[string]string{}
+	describe(t, before, old)
 	require.Greater(t, len(before), 300, "commands and flags")
 	for name, what := range before {
 		if got, ok := after[name]; !ok {

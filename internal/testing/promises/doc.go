@@ -1,12 +1,15 @@
-// Package promises tests that users of the released version can upgrade.
+// Package promises tests that users of both releases can upgrade, and go back.
 //
 //	api_test.go       Go programs compile, and their tests pass. The HTTP API has the same routes and fields.
 //	commands_test.go  The program has the same commands, flags, settings and exit statuses.
-//	messages_test.go  Each version decodes the messages and entries of the other.
-//	library_test.go   Nodes of both versions run one group with every collection, stream and function.
+//	messages_test.go  Each version decodes the messages and entries of the others.
+//	library_test.go   Nodes of all versions run one group with every collection, stream and function, and the states of jobs.
 //	program_test.go   The same for the program: a group is upgraded node by node, and back.
-//	restrict_test.go  A group stays open while it has a node of the release, which refuses a restricted directory.
+//	restrict_test.go  Restricted groups, invitations, tokens and package client work with the second release. The first keeps a group open.
+//	restart_test.go   A start after one of a release does not lose settings in silence.
 //	import_test.go    Values of the first format move to a new group.
+//
+// The releases share one group in each test, so that another release adds little time.
 //
 // `.ci/run promises` installs what the tests need, and runs them. Without it, go test skips them.
 package promises

@@ -31,10 +31,10 @@ type process struct {
 
 // members is a group of programs of users.
 type members struct {
-	t        *testing.T
-	dir      string
-	running  []*process
-	old, now string
+	t                  *testing.T
+	dir                string
+	running            []*process
+	first, second, now string // the programs
 }
 
 // start runs a program on a directory of the group, until it is online.
@@ -160,46 +160,65 @@ func (g *members) cut() {
 	}
 }
 
-// TestLibrary upgrades a group of programs node by node, and lets one go back. Meanwhile the members use
-// all collections, streams and functions. New members of each version get the state from the other.
+// useJobs lets two members end jobs in all ways, and retry those that failed on the other. Both see the same states.
+func (g *members) useJobs(p, q *process) {
+	g.t.Helper()
+	for _, pair := range [][2]*process{{p, q}, {q, p}} {
+		do[any](pair[0], "lead")
+		do[any](pair[1], "tasks")
+		require.Positive(g.t, do[int](pair[0], "retry"))
+		states := do[string](p, "states")
+		require.Equal(g.t, states, do[string](q, "states"))
+		require.Regexp(g.t, `^(.*"state":"done".*"result":42.*\n.*"state":"failed".*"error":"it fails".*\n.*"state":"scheduled".*\n.*"state":"cancelled".*\n)+$`, states)
+	}
+}
+
+// TestLibrary upgrades a group of programs node by node, from the first release and by way of the second, and lets nodes go
+// back to both. Meanwhile the members use all collections, streams and functions. New members of each version get the
+// state from the others.
 func TestLibrary(t *testing.T) {
 	start(t)
-	g := &members{t: t, dir: t.TempDir(), old: member(t, released), now: member(t, "")}
-	a := g.start("a", g.old, "--found")
-	b, c := g.start("b", g.old), g.start("c", g.old)
+	g := &members{t: t, dir: t.TempDir(), first: member(t, first), second: member(t, second), now: member(t, "")}
+	a := g.start("a", g.first, "--found")
+	b, c := g.start("b", g.first), g.start("c", g.second)
 	do[any](a, "wait 3")
 	do[any](a, "fill")
 	g.agree("before the upgrade")
 
 	g.cut()
 	late := g.start("late", g.now)
-	g.agree("a new member gets the state of the release")
+	g.agree("a new member gets the state of the releases")
 	g.stop(late)
 
 	do[any](a, "count")
 	c = g.replace(c, g.now)
+	b = g.replace(b, g.second)
 	g.use(a)
 	g.use(c)
 	require.Positive(t, do[int](c, "later"))
 	do[any](a, "lead")
 	require.Positive(t, do[int](c, "later"), "the leader does not have the procedure")
-	b = g.replace(b, g.now)
 	counted := do[int](a, "counted")
 	require.Equal(t, counted+2*1000, do[int](a, "total"), "each addition is applied once")
-	g.replace(a, g.now)
+	a = g.replace(a, g.now)
 	g.use(b)
+	g.useJobs(b, c)
+	b = g.replace(b, g.now)
 
 	g.cut()
-	late = g.start("early", g.old)
-	g.agree("a member of the release gets the state")
-	g.stop(late)
+	early, middle := g.start("early", g.first), g.start("middle", g.second)
+	g.agree("members of the releases get the state")
+	g.stop(early)
+	g.stop(middle)
 
-	c = g.replace(c, g.old)
+	c = g.replace(c, g.first)
+	a = g.replace(a, g.second)
 	g.use(c)
+	require.Equal(t, do[string](b, "states"), do[string](a, "states"))
 	for _, p := range slices.Clone(g.running) {
 		g.stop(p)
 	}
-	for _, name := range []string{"a", "b", "c", "late", "early"} {
+	for _, name := range []string{"a", "b", "c", "late", "early", "middle"} {
 		log, err := os.ReadFile(filepath.Join(t.ArtifactDir(), name+".log"))
 		require.NoError(t, err)
 		require.NotContains(t, string(log), "stored rows cannot be used", "%s reads its rows, and does not make them again", name)

@@ -1,6 +1,7 @@
 package promises
 
 import (
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -10,17 +11,25 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Two answers have fields that the release refuses, and no node of the release gets them. One answers Keys, which the release
+// Two answers have fields that the first release refuses, and none of its nodes gets them. One answers Keys, which it
 // never asks. The other comes from restricted groups, which have no such node: TestRestrict shows that.
+// Progress has a clock only for peers of codec.ClockVersion. In TestLibrary, the releases would refuse it otherwise.
 var (
-	newerSamples = []string{"Answer with keys", "Answer of a restricted group"}
-	newerFields  = regexp.MustCompile(`^Answer\.(Keys|Config\.Restricted|Config\.Members\.Grant)[ .]`)
+	newerSamples = map[string][]string{first: {"Answer with keys", "Answer of a restricted group"}}
+	newerFields  = map[string]*regexp.Regexp{
+		first:  regexp.MustCompile(`^Answer\.(Keys|Config\.Restricted|Config\.Members\.Grant)[ .]|^(Keys|Present|Restrict|Return|Revoke|SetRight)\.|^Progress\.Clock `),
+		second: regexp.MustCompile(`^Progress\.Clock `),
+	}
 )
 
 // TestMessages: each version decodes what the other encodes. Nodes refuse messages with unknown
 // fields, so a new fact needs a new message, which only nodes of a new protocol version get.
 func TestMessages(t *testing.T) {
 	start(t)
+	eachRelease(t, compareMessages)
+}
+
+func compareMessages(t *testing.T, released string) {
 	golden := func(dir string) (paths []string) {
 		for _, name := range []string{"messages.txt", "command.txt", "config.txt", "block.txt"} {
 			path, err := filepath.Abs(filepath.Join(dir, "codec/testdata", name))
@@ -33,20 +42,20 @@ func TestMessages(t *testing.T) {
 	_, err := try(t, "", now, append([]string{"decode"}, golden(source(t, released))...)...)
 	require.NoError(t, err, "this version decodes messages of the release")
 	_, err = try(t, "", old, append([]string{"decode"}, golden(repository)...)...)
-	require.Error(t, err)
+	require.Equal(t, len(newerSamples[released]) > 0, err != nil, "%v", err)
 	var refused []string
-	for _, line := range strings.Split(strings.TrimSpace(err.Error()), "\n")[1:] { // behind the command
+	for _, line := range strings.Split(strings.TrimSpace(fmt.Sprint(err)), "\n")[1:] { // behind the command
 		sample, _, _ := strings.Cut(strings.TrimPrefix(line, "messages.txt: "), ": ")
 		refused = append(refused, sample)
 	}
-	require.Equal(t, newerSamples, refused, "the release decodes all other messages of this version: %v", err)
+	require.Equal(t, newerSamples[released], refused, "the release decodes all other messages of this version: %v", err)
 
 	fields := func(program string) []string {
 		return strings.Split(output(t, "", program, "fields"), "\n")
 	}
 	before, after := fields(old), fields(now)
 	for _, field := range after {
-		if !slices.Contains(before, field) && !newerFields.MatchString(field) {
+		if !slices.Contains(before, field) && !newerFields[released].MatchString(field) {
 			t.Errorf("the release does not know the field %s", field)
 		}
 	}

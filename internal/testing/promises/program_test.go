@@ -84,11 +84,14 @@ func (g *nodes) ask(program string, n *node, command ...string) string {
 	return out
 }
 
-// operate runs commands of operators with each of the programs, for each node.
-func (g *nodes) operate(programs ...string) {
+// operate runs commands of operators. Each program asks each node, unless both are of a release.
+func (g *nodes) operate(now string, releases ...string) {
 	g.t.Helper()
-	for i, program := range programs {
+	for i, program := range append(releases, now) {
 		for _, n := range g.all {
+			if program != now && n.Program != now {
+				continue
+			}
 			key := fmt.Sprintf("operate/%d/%s", i, n.Name())
 			for _, command := range []string{
 				"status", "members", "peers", "sync", "top --once", "ticket", "tune --serve-rate 0", "mesh list", "table list",
@@ -170,14 +173,14 @@ func (g *nodes) importRecords(program string, n *node, text string) string {
 	return g.ask(program, n, "kv", "scan", "--json")
 }
 
-// TestProgram upgrades a group of nodes one by one while a client writes, and lets one go back. In between,
-// the commands of both versions run on all nodes.
+// TestProgram upgrades a group of nodes one by one while a client writes, and lets nodes go back to both releases.
+// In between, the commands of all versions run on nodes of all versions.
 func TestProgram(t *testing.T) {
 	start(t)
 	g := &nodes{t: t, dir: t.TempDir()}
-	old, now := program(t, released), program(t, "")
+	old, recent, now := program(t, first), program(t, second), program(t, "")
 	a := g.start("a", old, "--found")
-	b, c := g.join("b", old), g.join("c", old)
+	b, c := g.join("b", recent), g.join("c", old)
 	values := g.importRecords(old, a, records())
 	same := func(program string, n *node) {
 		t.Helper()
@@ -185,11 +188,12 @@ func TestProgram(t *testing.T) {
 		require.True(t, values == now, "the values that %s has", n.Name())
 	}
 	g.ask(old, a, "backup", "old.backup")
+	g.ask(recent, b, "backup", "recent.backup")
 
 	w := g.write(old)
 	c = g.replace(c, now)
 	same(old, c)
-	g.operate(old, now)
+	g.operate(now, old, recent)
 	b = g.replace(b, now)
 	a = g.replace(a, now)
 	same(old, a)
@@ -206,13 +210,15 @@ func TestProgram(t *testing.T) {
 	same(now, c)
 	w.check(g, old, c)
 	g.ask(now, a, "backup", "new.backup")
+	a = g.replace(a, recent)
+	same(recent, a)
 	for _, n := range []*node{a, c} {
 		require.NotContains(t, n.Said(), "stored rows cannot be used", "%s reads its rows, and does not make them again", n.Name())
 	}
 
-	for backup, program := range map[string]string{"old.backup": now, "new.backup": old} {
+	for i, restore := range [][2]string{{"old.backup", now}, {"recent.backup", now}, {"new.backup", old}, {"new.backup", recent}} {
 		g := &nodes{t: t, dir: g.dir}
-		dir := strings.TrimSuffix(backup, ".backup")
+		backup, program, dir := restore[0], restore[1], fmt.Sprint("restored", i)
 		output(t, g.dir, program, "restore", backup, "--data", dir)
 		n := g.start(dir, program, "--group-key", filepath.Join(g.dir, "a", "group.key"))
 		same(program, n)

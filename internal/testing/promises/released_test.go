@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// released is the commit of the released version. All tests compare with it.
-	released = "a8dd3db6864975d97dd4923d9b74d16928a74498"
+	// These are the commits of the releases.
+	first  = "a8dd3db6864975d97dd4923d9b74d16928a74498"
+	second = "4ab3b7fe687adf2afab0d64fc43f22650db9ced2"
 
 	// firstFormat is the last commit that writes the first format of the ledger. Newer versions
 	// refuse its directories.
@@ -24,6 +25,16 @@ const (
 	repository = "../../.."
 	module     = "github.com/logmesh/logmesh"
 )
+
+// releases has all releases, oldest first.
+var releases = []string{first, second}
+
+// eachRelease runs a subtest for each release.
+func eachRelease(t *testing.T, test func(t *testing.T, commit string)) {
+	for _, commit := range releases {
+		t.Run(commit[:7], func(t *testing.T) { test(t, commit) })
+	}
+}
 
 // cache is the directory of the tools, and of the older versions' sources and programs. They stay
 // there for the next run.
@@ -127,21 +138,24 @@ func member(t *testing.T, commit string) string {
 	}
 	name := fmt.Sprintf("member-%x", hash.Sum(nil)[:8])
 	addMember(t, commit, name)
-	return build(t, commit, name, "./cmd/"+name)
+	return build(t, commit, name, "./_"+name)
 }
 
-// addMember copies the program member into the sources of a commit, once.
+// addMember copies the program member into the sources of a commit, once. Its folder begins with _, so that apidiff ignores it.
 func addMember(t *testing.T, commit, name string) {
 	t.Helper()
 	building.Lock()
 	defer building.Unlock()
-	folder := filepath.Join(checkout(t, commit), "cmd", name)
+	folder := filepath.Join(checkout(t, commit), "_"+name)
 	if _, err := os.Stat(folder); err == nil {
 		return
 	}
 	part, err := os.MkdirTemp(cache, "part-")
 	require.NoError(t, err)
 	require.NoError(t, os.CopyFS(part, os.DirFS("member")))
+	if commit == first {
+		require.NoError(t, os.Remove(filepath.Join(part, "second.go")))
+	}
 	require.NoError(t, os.Rename(part, folder))
 }
 

@@ -1,6 +1,8 @@
 package promises
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -9,12 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestRestrict: a group stays open while a member runs the release, or may run it. The release refuses the directory of a
-// restricted group, and loses nothing in it.
+// TestRestrict: a group stays open while a member runs the first release, or may run it. That release refuses the directory
+// of a restricted group, and loses nothing in it.
 func TestRestrict(t *testing.T) {
 	start(t)
 	g := &nodes{t: t, dir: t.TempDir()}
-	old, now := program(t, released), program(t, "")
+	old, now := program(t, first), program(t, "")
 	a := g.start("a", now, "--found")
 	b, c := g.join("b", now), g.join("c", now)
 	restrict := func() error {
@@ -39,7 +41,7 @@ func TestRestrict(t *testing.T) {
 	g.stop(c)
 	refused("that member is away")
 
-	c = g.start("c", now)
+	c = g.start("c", program(t, second))
 	require.EventuallyWithT(t, func(t *assert.CollectT) { assert.NoError(t, restrict()) }, patience, 100*time.Millisecond)
 	g.ask(now, c, "kv", "put", "restricted", "yes")
 	g.stop(c)
@@ -48,4 +50,45 @@ func TestRestrict(t *testing.T) {
 	c = g.start("c", now)
 	require.Equal(t, []string{"open", "restricted"}, strings.Fields(g.ask(now, c, "kv", "scan", "--keys-only", "--local")))
 	require.NotContains(t, c.Said(), "repair")
+}
+
+// TestRestrictedGroup: a restricted group of the second release is upgraded, and goes back. Invitations and tokens of
+// each version work with the other one, and so does package client.
+func TestRestrictedGroup(t *testing.T) {
+	start(t)
+	g := &nodes{t: t, dir: t.TempDir()}
+	old, now := program(t, second), program(t, "")
+	a := g.start("a", old, "--found", "--voters", "1")
+	g.ask(old, a, "access", "restrict")
+	grant := func(name, program string) (ticket string, tokens []string) {
+		for _, right := range []string{"write", "read"} {
+			tokens = append(tokens, filepath.Join(g.dir, name+right))
+			require.NoError(t, os.WriteFile(tokens[len(tokens)-1], []byte(g.ask(program, a, "token", "new", name+right, "--right", right)), 0o600))
+		}
+		return strings.TrimSpace(g.ask(program, a, "ticket", "--right", "write", "--name", name)), tokens
+	}
+	use := func(n *node, commit string, tokens []string) {
+		g.ask(now, n, "kv", "scan") // a strong read: the node has the tokens
+		output(t, g.dir, member(t, commit), append([]string{"client", n.Ready().API}, tokens...)...)
+	}
+
+	ticket, tokens := grant("old", now)
+	a = g.replace(a, now)
+	b := g.start("b", old, "--join", ticket)
+	use(a, second, tokens)
+
+	ticket, tokens = grant("new", old)
+	use(b, "", tokens)
+	a = g.replace(a, old)
+	c := g.start("c", now, "--join", ticket)
+	use(c, second, tokens)
+	for _, n := range []*node{a, c} {
+		for _, program := range []string{old, now} {
+			require.Regexp(t, `(?s)invitation +new +write .* 1 of 1.*invitation +old .*token +\w+ +read`, g.ask(program, n, "access"))
+			require.Contains(t, g.ask(program, n, "access", "log"), "made the token newwrite")
+		}
+	}
+	g.ask(now, a, "access", "revoke", "new", "--nodes")
+	<-c.run.Done
+	require.Equal(t, 3, c.run.Exit, c.Tail(20))
 }

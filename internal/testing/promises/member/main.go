@@ -1,16 +1,16 @@
 // Command member is the program of a user of the library. The tests of package promises build it
-// with the released library and with this one, and run both in one group.
+// with the library of each release and with this one, and run them in one group.
 //
 //	member run FLAGS… [ADDRESS…]  runs a node that does the commands of its standard input
 //	member decode FILE…           decodes the messages of codec's golden files
 //	member fields                 lists the fields of all messages
+//	member client ADDRESS FILE…   uses a node with package client
 package main
 
 import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"log"
 	"os"
@@ -18,23 +18,15 @@ import (
 	"time"
 )
 
+// programs are what the first argument asks for.
+var programs = map[string]func(args []string) error{"run": run, "decode": decode, "fields": fields}
+
 func main() {
 	log.SetFlags(0)
-	if len(os.Args) < 2 {
-		log.Fatal("member run | decode | fields")
+	if len(os.Args) < 2 || programs[os.Args[1]] == nil {
+		log.Fatal("member run | decode | fields | client")
 	}
-	var err error
-	switch args := os.Args[2:]; os.Args[1] {
-	case "run":
-		err = run(args)
-	case "decode":
-		err = decode(args)
-	case "fields":
-		fields()
-	default:
-		err = fmt.Errorf("no command %s", os.Args[1])
-	}
-	if err != nil {
+	if err := programs[os.Args[1]](os.Args[2:]); err != nil {
 		log.Fatal(err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 var errOther = errors.New("it is not what was sent")
 
-// messages are those of the release, by name.
+// messages are those of the releases, by name.
 var messages = func() map[string]codec.Message {
 	all := map[string]codec.Message{}
 	for _, m := range []codec.Message{
@@ -32,7 +32,7 @@ var messages = func() map[string]codec.Message {
 }()
 
 // decode reads golden files of package codec, perhaps those of another version. It decodes each
-// value and encodes it again. Messages that the release does not have are left out.
+// value and encodes it again. Messages that this build does not have are left out.
 func decode(files []string) error {
 	var wrong []error
 	n := 0
@@ -114,10 +114,11 @@ func recode(file, name string, data []byte) ([]byte, error) {
 }
 
 // fields prints the name, key and type of each field of the messages. The golden files may lack some.
-func fields() {
+func fields([]string) error {
 	for name, m := range messages {
 		printFields(name, reflect.TypeOf(m).Elem())
 	}
+	return nil
 }
 
 func printFields(path string, t reflect.Type) {
