@@ -280,14 +280,18 @@ func (g *Group) NewToken(ctx context.Context, name string, r Right, lasts time.D
 }
 
 // SetKeys replaces the group keys that this node accepts. To change the key while the group runs, give each node the old
-// and the new one, and then the new one alone. KeyStatus tells when all have it. A node that was started with other keys must
-// be given the new ones at its next start, too. Invitations get the last one, so that is the newest.
+// and the new one, and then the new one alone. KeyStatus tells when all have it. Invitations get the last one, so that is the newest.
+//
+// A node that took its key from a ticket keeps the new ones in Config.Data. If that fails, it still accepts them
+// while it runs. Any other node must be given them at its next start.
 func (g *Group) SetKeys(keys ...[]byte) error {
+	g.node.keyFiles.Lock()
+	defer g.node.keyFiles.Unlock()
 	if err := g.net.SetKeys(keys...); err != nil {
 		return err
 	}
 	g.setTicketKey(keys)
-	return nil
+	return g.node.replaceKeys(g.cfg.Name, keys)
 }
 
 // setTicketKey makes the last of the keys the one for tickets.

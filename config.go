@@ -112,7 +112,9 @@ type GroupConfig struct {
 	// spaces or quotes around it. Default: "main".
 	Name string
 	// Key is the group key, 32 bytes, which all members know. NewKey makes one. Store it:
-	// Config.Data does not have it, and a node with another key finds no member. Default: that of a ticket in Config.Peers.
+	// Config.Data does not have it, and a node with another key finds no member.
+	// Default: that of a ticket in Config.Peers. Config.Data keeps such a key, and follows Group.SetKeys.
+	// So a node that has been online starts again without the ticket.
 	Key []byte
 	// MoreKeys are further keys that this node accepts, while the group's key changes: see Group.SetKeys.
 	MoreKeys [][]byte

@@ -1,7 +1,6 @@
 package logmesh
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -71,10 +70,9 @@ const (
 // on from both. It refuses a directory of a newer program with a *FormatError. If no leader says within
 // 30 s whether a removed node may return, the error also wraps ErrNoLeader: call Join again.
 func (n *Node) Join(ctx context.Context, cfg GroupConfig, machines ...*machine.Machine) (*Group, error) {
-	for _, t := range n.tickets {
-		if len(cfg.Key) == 0 && t.Group == cmp.Or(cfg.Name, DefaultGroup) {
-			cfg.Key = t.Key
-		}
+	cfg, err := n.withKeys(cfg)
+	if err != nil {
+		return nil, err
 	}
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -104,12 +102,7 @@ func (n *Node) Join(ctx context.Context, cfg GroupConfig, machines ...*machine.M
 
 // knows reports whether the node has a group in its directory, or a ticket for it.
 func (n *Node) knows(group string) bool {
-	if n.cfg.Data != "" {
-		if _, err := os.Stat(groupdir.Path(n.cfg.Data, group)); err == nil {
-			return true
-		}
-	}
-	return slices.ContainsFunc(n.tickets, func(t Ticket) bool { return t.Group == group })
+	return n.holds(group) || slices.ContainsFunc(n.tickets, func(t Ticket) bool { return t.Group == group })
 }
 
 func (n *Node) join(ctx context.Context, cfg GroupConfig, machines *state.Machines) (*Group, error) {

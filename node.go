@@ -36,6 +36,8 @@ type Node struct {
 	alone   bool         // no other node had Config.Data open
 	release func() error // of Config.Data
 
+	keyFiles sync.Mutex // held while a keyFile changes
+
 	mu     sync.Mutex
 	groups map[string]*Group
 	closed bool
