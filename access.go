@@ -124,7 +124,8 @@ func (g *Group) Invite(ctx context.Context, i Invitation) (Ticket, error) {
 	if err != nil {
 		return Ticket{}, err
 	}
-	row := access.Invitation{Name: i.Name, Key: public, Right: i.Right, Nodes: i.Nodes, For: i.For, Ephemeral: i.Ephemeral, Log: g.member.Ledger.LogID()}
+	key := *g.key.Load()
+	row := access.Invitation{Name: i.Name, Key: public, Right: i.Right, Nodes: i.Nodes, For: i.For, Ephemeral: i.Ephemeral, GroupKey: KeyName(key), Log: g.member.Ledger.LogID()}
 	what := fmt.Sprintf("invited nodes with the right to %v by the invitation %s", i.Right, i.Name)
 	err = g.recordAccess(ctx, what, func(tx *state.Tx) error {
 		if access.Taken(tx, row.Log, i.Name) {
@@ -137,7 +138,7 @@ func (g *Group) Invite(ctx context.Context, i Invitation) (Ticket, error) {
 		return nil
 	})
 	t := TicketTo(g.Status())
-	t.Key, t.Invitation, t.Secret = *g.key.Load(), i.Name, private.Seed()
+	t.Key, t.Invitation, t.Secret = key, i.Name, private.Seed()
 	return t, err
 }
 
@@ -371,13 +372,14 @@ func (g *Group) recordAccess(ctx context.Context, what string, f func(*state.Tx)
 
 // Access describes what a group knows about rights. With an error, it has the members alone.
 func (g *Group) Access(ctx context.Context) (out Access, err error) {
-	s, log := g.Status(), g.member.Ledger.LogID()
+	s, log, keys := g.Status(), g.member.Ledger.LogID(), shortKeys(g.net.Keys())
 	out = Access{Restricted: s.Restricted, Members: s.Members, Invitations: []status.Invitation{}, Tokens: []status.Token{}, Removed: []status.RemovedMember{}}
 	err = g.View(ctx, func(v machine.View) error {
 		tx := machine.StateTx(v)
 		for _, i := range access.Invitations(tx, log) {
 			out.Invitations = append(out.Invitations, status.Invitation{
 				Name: i.Name, Right: i.Right, Nodes: i.Nodes, Used: i.Used(tx), Until: i.Until, For: i.For, Ephemeral: i.Ephemeral,
+				Key: i.GroupKey, OldKey: i.GroupKey != "" && !slices.Contains(keys, i.GroupKey),
 			})
 		}
 		for _, t := range access.Tokens(tx, log) {

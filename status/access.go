@@ -33,6 +33,8 @@ type Invitation struct {
 	Until     time.Time     `json:"until,omitzero"`  // until when it admits; zero: until it is revoked
 	For       time.Duration `json:"for_ns,omitzero"` // how long a node keeps its right; 0: until it is removed
 	Ephemeral bool          `json:"ephemeral,omitempty"`
+	Key       string        `json:"key,omitempty"`     // name of the group key in its ticket; empty: an older program made it
+	OldKey    bool          `json:"old_key,omitempty"` // this node no longer accepts that key, so the ticket alone admits nobody
 }
 
 // Token gives HTTP clients a right.

@@ -28,6 +28,7 @@ type Invitation struct {
 	Until     time.Time     // until when it admits, by the group's time; zero: for ever
 	For       time.Duration // how long a node keeps its right; 0: until it is revoked
 	Ephemeral bool          // the nodes do not return after their end
+	GroupKey  string        // name of the group key in its ticket; empty: not known
 	Log       codec.LogID   // it is valid in this log: a recovery or restored backup ends it
 }
 

@@ -43,6 +43,11 @@ func (a *app) showAccess(now logmesh.Access) error {
 	if now.Restricted || len(now.Tokens) > 0 {
 		lines = a.tableLines(show.Access(now))
 	}
+	for _, i := range now.Invitations {
+		if i.OldKey {
+			lines = append(lines, fmt.Sprintf("the ticket of %s is useless: the group key has changed. Revoke it, and make another one", i.Name))
+		}
+	}
 	if !now.Restricted {
 		lines = append(lines, "the group is open: each holder of its key has all rights. `logmesh access restrict` changes that")
 	}

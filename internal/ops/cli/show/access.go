@@ -11,7 +11,7 @@ import (
 
 // Access returns the table of nodes, invitations and tokens with their rights.
 func Access(a logmesh.Access) *Table {
-	t := &Table{Columns: []Column{{Head: "KIND"}, {Head: "NAME"}, {Head: "RIGHT"}, {Head: "ENDS", Drop: 1}, {Head: "CAME BY", Drop: 2}, {Head: "NODES", Drop: 3}, {Head: "LINK", Drop: 4}}}
+	t := &Table{Columns: []Column{{Head: "KIND"}, {Head: "NAME"}, {Head: "RIGHT"}, {Head: "ENDS", Drop: 1}, {Head: "CAME BY", Drop: 2}, {Head: "NODES", Drop: 3}, {Head: "LINK", Drop: 4}, {Head: "KEY", Drop: 5}}}
 	for _, m := range a.Members {
 		if a.Restricted {
 			t.Add(m.Role.String(), m.Peer.Short(), m.Right.String(), moment(m.Ends), m.Invitation, "", link(m))
@@ -25,7 +25,11 @@ func Access(a logmesh.Access) *Table {
 		if i.Nodes == logmesh.AnyNodes {
 			of = "any"
 		}
-		t.Add("invitation", i.Name, i.Right.String(), moment(i.Until), "", fmt.Sprintf("%d of %s", i.Used, of))
+		key := i.Key
+		if i.OldKey {
+			key += " (old)"
+		}
+		t.Add("invitation", i.Name, i.Right.String(), moment(i.Until), "", fmt.Sprintf("%d of %s", i.Used, of), "", key)
 	}
 	for _, k := range a.Tokens {
 		t.Add("token", k.Name, k.Right.String(), moment(k.Until))

@@ -86,3 +86,30 @@ func TestRestartWithoutTicket(t *testing.T) {
 	require.ErrorContains(t, err, "does not have its key")
 	require.NotContains(t, err.Error(), "NewKey")
 }
+
+// A ticket has the newest key of its time. Access shows when the group no longer accepts that.
+func TestTicketWithOldKey(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), longtest.Patience)
+	defer cancel()
+	old, next := logmesh.NewKey(), logmesh.NewKey()
+	g := restrictedGroup(ctx, t, old)
+	useless := func() (names []string) {
+		a, err := g.Access(ctx)
+		require.NoError(t, err)
+		for _, i := range a.Invitations {
+			if i.OldKey {
+				names = append(names, i.Name+" "+i.Key)
+			}
+		}
+		return names
+	}
+	_, err := g.Invite(ctx, logmesh.Invitation{Name: "before"})
+	require.NoError(t, err)
+	require.NoError(t, g.SetKeys(old, next))
+	_, err = g.Invite(ctx, logmesh.Invitation{Name: "during"})
+	require.NoError(t, err)
+	require.Empty(t, useless())
+	require.NoError(t, g.SetKeys(next))
+	require.Equal(t, []string{"before " + logmesh.KeyName(old)}, useless())
+}
