@@ -128,7 +128,7 @@ func (m *logMend) skip(tries int) {
 // end ends the attempt.
 func (m *logMend) end(err error) {
 	if m.mend != nil {
-		m.mend.Cancel()
+		m.env.sched.Go(m.mend.Close)
 	}
 	if m.mend = nil; err != nil {
 		m.failed(err)

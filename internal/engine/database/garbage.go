@@ -37,10 +37,11 @@ type suspicion struct {
 	spans    []span
 	anywhere bool
 	bytes    int64 // a generous estimate
+	certain  int64 // the part of it that deletes of large values have left
 }
 
 func (s *suspicion) add(o suspicion) {
-	s.spans, s.bytes = append(s.spans, o.spans...), s.bytes+o.bytes
+	s.spans, s.bytes, s.certain = append(s.spans, o.spans...), s.bytes+o.bytes, s.certain+o.certain
 	if s.anywhere = s.anywhere || o.anywhere || len(s.spans) > maxChanges; s.anywhere {
 		s.spans = nil
 	}
@@ -93,6 +94,8 @@ func (c *changes) weigh(db *pebble.DB) (s suspicion) {
 		size, _ := db.EstimateDiskUsage(ch.from, ch.to) // a table that cannot be read cannot be compacted either
 		if !ch.deletes && size < largeValue {
 			size /= overwritten
+		} else if ch.deletes && size >= largeValue {
+			s.certain += int64(size)
 		}
 		s.spans, s.bytes = append(s.spans, ch.span), s.bytes+int64(size)
 	}

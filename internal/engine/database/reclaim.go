@@ -26,9 +26,9 @@ const (
 	leastGain      = 256 << 10
 
 	// After a pass that has freed nothing, the next one waits restFactor times as long as it took. A long pass waits for
-	// longRest, and longRestFactor times as long.
+	// longRest, and longRestFactor times as long. A full disk and deletes of large values end that wait.
 	restFactor     = 50
-	longRest       = 20 * time.Second
+	longRest       = 10 * time.Second
 	longRestFactor = 4
 	// failedRest is the least wait after a pass that has failed, or that snapshots have held up twice.
 	failedRest = 3 * time.Second
@@ -63,7 +63,8 @@ type Reclaimer struct {
 
 	mu        sync.Mutex // held by the goroutine that works
 	suspected suspicion
-	restUntil time.Time
+	restUntil time.Time     // no pass begins before
+	idleUntil time.Time     // the end of the wait after a pass that has freed nothing
 	newest    pebble.SeqNum // of the garbage for which snapshots have to close; 0: none
 }
 
@@ -107,7 +108,7 @@ func (r *Reclaimer) Stop() {
 		return
 	}
 	if tableBytes(r.db) >= leastGarbage {
-		if r.suspected.add(r.changes.weigh(r.db)); !r.due() {
+		if r.suspected.add(r.changes.weigh(r.db)); !r.worth(r.suspected.bytes) {
 			if mark, err := r.fs.Create(r.fs.PathJoin(r.dir, cleanFile), vfs.WriteCategoryUnspecified); err == nil {
 				_ = mark.Close() // it is empty
 			}
@@ -140,13 +141,19 @@ func (r *Reclaimer) Reclaim(full bool) (rewrote, pinned bool) {
 	return r.rewrote.Swap(false), r.pinned.Swap(false)
 }
 
-func (r *Reclaimer) due() bool {
-	return r.suspected.bytes >= max(leastGarbage, tableBytes(r.db)/garbageShare)
+// worth reports whether this much garbage is worth a pass.
+func (r *Reclaimer) worth(bytes int64) bool {
+	return bytes >= max(leastGarbage, tableBytes(r.db)/garbageShare)
 }
 
 // work makes a pass if one is due, and decides when the next one may begin.
 func (r *Reclaimer) work(full bool) {
-	if r.suspected.add(r.changes.weigh(r.db)); !full && !r.due() && !r.refused.Load() {
+	r.suspected.add(r.changes.weigh(r.db))
+	garbage := r.suspected.bytes
+	if time.Now().Before(r.idleUntil) {
+		garbage = r.suspected.certain
+	}
+	if !full && !r.worth(garbage) && !r.refused.Load() {
 		return
 	}
 	began, before, waited := time.Now(), tableBytes(r.db), r.newest != 0
@@ -161,15 +168,17 @@ func (r *Reclaimer) work(full bool) {
 		rest = max(failedRest, took)
 		if r.ctx.Err() == nil && !r.refused.Load() {
 			rest = max(rest, longRest)
+		}
+		if r.ctx.Err() == nil && !errors.Is(err, context.Canceled) && !FromSystem(err) && !pebble.IsCorruptionError(err) { // others report these
 			r.disk.log.Warn("the space of deleted rows is not reclaimed; it is tried again", "dir", r.dir, "err", err)
 		}
 	case tableBytes(r.db) <= before-leastGain: // split tables may have left garbage in the pieces beside
-		r.suspected = suspicion{bytes: before}
+		r.suspected = suspicion{bytes: before, certain: before}
 		r.suspected.add(suspicion{spans: rewritten})
 	case full:
 		r.suspected, rest = suspicion{}, took
 	default:
-		r.suspected, rest = suspicion{}, min(restFactor*took, longRest+longRestFactor*took)
+		r.suspected, r.idleUntil = suspicion{}, time.Now().Add(min(restFactor*took, longRest+longRestFactor*took))
 	}
 	r.restUntil = time.Now().Add(rest)
 }

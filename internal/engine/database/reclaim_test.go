@@ -229,6 +229,22 @@ func TestReclaimWaitsForSnapshots(t *testing.T) {
 	})
 }
 
+// After a pass that has found nothing, a mere suspicion waits. A large delete does not.
+func TestLargeDeleteEndsTheRest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newTestDB(t)
+		x.mu.Lock()
+		x.idleUntil = time.Now().Add(time.Hour)
+		x.mu.Unlock()
+		x.deleteThird()
+		rewrote, _ := x.run(false)
+		require.False(t, rewrote)
+		x.Note([]byte(key(0)), []byte(key(100)), true)
+		x.run(false)
+		x.requireReclaimed()
+	})
+}
+
 // A few small writes, or a clean restart, cause neither a flush nor a pass. On a full disk, little garbage is enough.
 func TestReclaimLeavesACleanDatabase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

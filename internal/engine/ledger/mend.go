@@ -168,7 +168,7 @@ func (m *Mend) Skip(floor codec.Index) (done bool, err error) {
 }
 
 // Finish copies the blocks that came since Copy, and replaces the ledger's database. All use of the ledger waits meanwhile.
-// The horizon may rise, so call it where MoveHorizon is called. The Mend is over then. After an error the ledger is as
+// The horizon may rise, so call it where MoveHorizon is called. Call Close afterwards. After an error the ledger is as
 // before, unless it has Failed.
 func (m *Mend) Finish() error {
 	l := m.l
@@ -191,7 +191,7 @@ func (m *Mend) Finish() error {
 	}
 	s.reclaimer.Stop()
 	_ = errors.Join(s.db.Close(), s.notes.close()) // the new database has all of it
-	if err = s.swap(); err == nil {
+	if err = s.exchange(); err == nil {
 		err = s.openDB(false)
 	}
 	if err := s.failed(err); err != nil {
@@ -242,9 +242,13 @@ func (m *Mend) complete() (next state, err error) {
 	return next, now.marker().check(next.marker())
 }
 
-// Cancel ends a Mend that is not over, and deletes its database.
-func (m *Mend) Cancel() {
-	_ = m.do(m.discard) // the next Open deletes what is left
+// Close ends the Mend, and deletes the database that is not used: the old one after Finish, otherwise the new one. That may
+// take a while. The next Open deletes what is left.
+func (m *Mend) Close() {
+	if errors.Is(m.do(m.discard), errMendOver) && m.l.enter() == nil {
+		defer m.l.leave()
+		_ = m.l.store.remove(staleDir)
+	}
 }
 
 func (m *Mend) discard() error {

@@ -62,6 +62,8 @@ func TestMend(t *testing.T) {
 	}
 	was := pictureOf(l)
 	require.NoError(t, m.Finish())
+	m.Close()
+	require.False(t, l.store.exists(staleDir))
 	require.NoError(t, l.Damaged())
 	require.Equal(t, was, pictureOf(l))
 	grow(t, l, l.LastIndex()+200)
@@ -112,7 +114,7 @@ func TestMendChangesNothingUnlessWhole(t *testing.T) {
 			require.NoError(t, m.Fill(2, encode(t, [][]codec.Entry{wrong})))
 			require.ErrorContains(t, m.Finish(), "the head says")
 		},
-		(*Mend).Cancel,
+		(*Mend).Close,
 		func(*Mend) { l = reopen(t, l) },
 	} {
 		m, err := l.BeginMend()

@@ -103,7 +103,7 @@ func (s *store) openRepairer() (*repairer, error) {
 
 // openFresh makes the database that will replace a damaged one.
 func (s *store) openFresh() (*store, error) {
-	if err := s.remove(freshDir); err != nil {
+	if err := errors.Join(s.remove(freshDir), s.remove(staleDir)); err != nil {
 		return nil, err
 	}
 	to := *s
@@ -386,13 +386,21 @@ func (r *repairer) block(n uint64) (leaf codec.Hash, err error) {
 // continues with step 3. If databaseDir exists, finishSwap deletes freshDir, which
 // is unfinished, and staleDir, which is no longer needed.
 func (s *store) swap() error {
+	if err := s.exchange(); err != nil {
+		return err
+	}
+	return s.finishSwap(false)
+}
+
+// exchange does the first three steps of swap.
+func (s *store) exchange() error {
 	if err := database.SyncDir(s.fs, s.root); err != nil {
 		return err
 	}
 	if err := s.rename(databaseDir, staleDir); err != nil {
 		return err
 	}
-	return s.finishSwap(false)
+	return s.rename(freshDir, databaseDir)
 }
 
 // finishSwap completes an interrupted swap, if there is one. With readOnly it only
