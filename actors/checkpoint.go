@@ -79,7 +79,7 @@ type (
 	// checkpointMade gives the provider a checkpoint, which replaces the last one. Nil: that is of no use any more.
 	checkpointMade struct{ *state.Checkpoint }
 	// spaceWanted tells the provider that its checkpoints hold space that the disk needs.
-	spaceWanted struct{}
+	spaceWanted struct{ rest time.Duration } // how long they may stay after their last use
 )
 
 // want asks for a checkpoint at an index. Replay works on one at a time.
@@ -144,8 +144,12 @@ func (c *checkpoints) spare(wanted bool) {
 	if !now.Before(c.spareUntil) {
 		return
 	}
+	rest := spareRest
+	if c.prepared { // no member is about to fetch it
+		rest = preparedRest
+	}
 	if c.dropOldCopy(); c.made() != 0 {
-		c.provider.send(spaceWanted{})
+		c.provider.send(spaceWanted{rest})
 	}
 }
 

@@ -61,8 +61,8 @@ type provider struct {
 // servedCheckpoint is a checkpoint that members can fetch.
 type servedCheckpoint struct {
 	*state.Checkpoint
-	usedAt time.Time // when it was made, or last read
-	spare  bool      // see spaceWanted
+	usedAt time.Time     // when it was made, or last read
+	spare  time.Duration // see spaceWanted; 0: none has come
 }
 
 // session is the stream of one requester.
@@ -93,7 +93,7 @@ func (p *provider) Receive(m any) {
 		p.replace(m.Checkpoint)
 	case spaceWanted:
 		for _, c := range p.checkpoints {
-			c.spare = true
+			c.spare = m.rest
 		}
 		p.tidy()
 	case rateChanged:
@@ -122,6 +122,8 @@ const (
 	replacedRest = time.Minute
 	// spareRest replaces both when the disk needs the space.
 	spareRest = 10 * time.Second
+	// preparedRest replaces spareRest if no member has asked for the checkpoint.
+	preparedRest = 2 * time.Second
 	// maxCheckpoints is how many are kept: the newest, and those that were read last.
 	maxCheckpoints = 3
 )
@@ -154,8 +156,8 @@ func (p *provider) tidy() {
 	named, next := codec.Checkpoint{}, checkpointRest
 	for i, c := range slices.Backward(slices.Clone(p.checkpoints)) {
 		rest := replacedRest
-		if c.spare {
-			rest = spareRest
+		if c.spare != 0 {
+			rest = c.spare
 		} else if i == len(p.checkpoints)-1 {
 			rest = checkpointRest
 		}

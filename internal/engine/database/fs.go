@@ -87,11 +87,15 @@ func (f *FS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.Ope
 	return f.retry(func() (vfs.File, error) { return f.FS.OpenReadWrite(name, c, opts...) })
 }
 
-// ReuseForWrite renames the file and then opens it. Only the second step is retried.
+// ReuseForWrite renames the file and then opens it. Only the second step is retried. If the old file was deleted for
+// its space, it makes a new one.
 func (f *FS) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	file, err := f.FS.ReuseForWrite(oldname, newname, c)
 	if errno.NoDescriptor(err) {
 		return f.OpenReadWrite(newname, c)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return f.Create(newname, c)
 	}
 	if err != nil {
 		return nil, err

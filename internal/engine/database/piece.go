@@ -31,7 +31,7 @@ func pieces(db *pebble.DB, size int64) (list []span, err error) {
 	}
 	tables, last := slices.Concat(levels...), levels[lastLevel]
 	slices.SortFunc(tables, func(a, b pebble.SSTableInfo) int { return bytes.Compare(a.Largest.UserKey, b.Largest.UserKey) })
-	from, sum := []byte{}, int64(0)
+	from, sum := []byte{0}, int64(0)
 	for i, t := range tables {
 		end := t.Largest.UserKey
 		for len(last) > 0 && bytes.Compare(last[0].Largest.UserKey, end) <= 0 {
@@ -150,7 +150,7 @@ func rewrite(ctx context.Context, db *pebble.DB, piece span) error {
 	if err == nil {
 		err = flush(ctx, db)
 	}
-	if err == nil && len(piece.from) > 0 {
+	if err == nil && len(piece.from) > 1 {
 		err = split(ctx, db, piece.from[:len(piece.from)-1])
 	}
 	if err == nil {

@@ -17,6 +17,7 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -47,6 +48,9 @@ func Open(opts ledger.Options) (*Member, error) {
 	rows := opts.Logger.With("subsystem", "state")
 	opts.Logger = opts.Logger.With("subsystem", "ledger")
 	l, err := ledger.Open(opts)
+	if errors.Is(err, syscall.ENOSPC) && disk.DropCopies(vfs.Default, filepath.Join(opts.Dir, disk.Dir)) {
+		l, err = ledger.Open(opts)
+	}
 	if errors.As(err, new(*ledger.DamageError)) && !opts.Memory {
 		opts.Logger.Warn("the ledger is damaged; repairing it", "dir", opts.Dir, "err", err)
 		var done ledger.Repaired

@@ -3,6 +3,7 @@ package ledger
 import (
 	"errors"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -89,6 +90,9 @@ func (l *Ledger) askSpace(now time.Time) {
 	s.wrote = wrote
 	l.checkPlace()
 	usage, err := l.opts.FS.GetDiskUsage(l.opts.Dir)
+	for err == nil && usage.AvailBytes < uint64(l.opts.Reserve/2) && l.dropSpareLog() {
+		usage, err = l.opts.FS.GetDiskUsage(l.opts.Dir)
+	}
 	s.asked = now
 	s.known = err == nil
 	s.free = int64(min(usage.AvailBytes, math.MaxInt64))
@@ -97,6 +101,25 @@ func (l *Ledger) askSpace(now time.Time) {
 		limit += limit / 4
 	}
 	s.full.Store(s.known && s.free < limit)
+}
+
+// dropSpareLog deletes one of the old write-ahead logs that Pebble keeps for reuse, and reports whether there was one.
+// They are a second reserve: what the databases have in memory when the disk becomes full can be more than the first.
+func (l *Ledger) dropSpareLog() bool {
+	if l.enter() != nil {
+		return false
+	}
+	defer l.leave()
+	s := l.store
+	names, _ := s.fs.List(s.dir) // before the count, because a log may begin meanwhile
+	var logs []uint64
+	for _, name := range names {
+		if kind, number, ok := noteKind(name); ok && kind == noteLog {
+			logs = append(logs, number)
+		}
+	}
+	needed := int(s.db.Metrics().WAL.Files) + 1 // Pebble counts a new log only after it has made the file
+	return len(logs) > needed && s.w.failure() == nil && s.fs.Remove(s.fs.PathJoin(s.dir, noteName(noteLog, slices.Min(logs)))) == nil
 }
 
 // errMoved: a restart would not find what is written.

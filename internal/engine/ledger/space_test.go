@@ -1,6 +1,8 @@
 package ledger
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,6 +11,35 @@ import (
 
 	"github.com/logmesh/logmesh/codec"
 )
+
+// S6: a spent disk gets the space of old write-ahead logs. Writes go on, and a crash loses nothing.
+func TestSpentDiskDropsSpareLogs(t *testing.T) {
+	fs := vfs.NewCrashableMem()
+	l := founded(t, fs, 1)
+	logs := func() (n int) {
+		names, err := fs.List(l.store.dir)
+		require.NoError(t, err)
+		return len(slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".log") }))
+	}
+	save := func() { require.NoError(t, l.Save([]codec.Entry{entry(l.LastIndex()+1, 1, 300<<10)}, nil, true)) }
+	for range 30 { // the memory tables grow, each with its log
+		save()
+	}
+	require.NoError(t, l.store.db.Flush())
+	save()
+	require.Greater(t, logs(), 3)
+	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: DefaultReserve / 3})
+	require.True(t, l.Spent(time.Unix(1, 0)))
+	require.Equal(t, 2, logs())
+	for range 5 {
+		crashed := open(t, fs.CrashClone(vfs.CrashCloneCfg{}))
+		require.Equal(t, l.LastIndex(), crashed.LastIndex())
+		require.NoError(t, crashed.Close())
+		require.NoError(t, l.store.db.Flush())
+		save()
+	}
+	require.NoError(t, l.Close())
+}
 
 // S6: a node that starts on a spent disk takes a few entries, which may be the deletes that it has missed.
 func TestStartOnASpentDisk(t *testing.T) {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
@@ -25,6 +27,18 @@ func (d *Store) Keep() (state.Copy, error) {
 		return nil, err
 	}
 	return c, d.db.Checkpoint(d.in(newCopyName))
+}
+
+// DropCopies deletes the copies of the rows in a directory that no program uses. It reports whether there were any.
+func DropCopies(fs vfs.FS, root string) bool {
+	h := readHome(fs, root)
+	list, _ := h.numbers(copyPrefix) // without the directory there are none
+	for _, n := range list {
+		if h.remove(h.in(dirName(copyPrefix, n))) != nil {
+			return false
+		}
+	}
+	return len(list) > 0
 }
 
 // look is state.Look for the present rows.
