@@ -19,7 +19,7 @@ import (
 	"github.com/logmesh/logmesh/internal/ops/shell"
 )
 
-// givenFileName has the names of the keys that the file of --group-key had when the node last read it.
+// givenFileName has the names of the keys that the node was last given: in the file of --group-key, or in a ticket.
 const givenFileName = "given-keys"
 
 // keyring has the group keys of a node. They are in group.key of its directory, and may be in the file
@@ -29,7 +29,9 @@ type keyring struct {
 	file  string // of --group-key; empty: none
 	found bool   // this start founds the group, and makes a key if it has none
 
-	keys [][]byte            // accepted, the newest last; before load, that of a ticket
+	ticket [][]byte // the key in a ticket; nil: none
+
+	keys [][]byte            // accepted, the newest last
 	seen map[string][][]byte // what each file had when it was last read
 	made bool                // load has made group.key
 }
@@ -61,7 +63,7 @@ func (k *keyring) kept() string {
 }
 
 // load reads the keys for a start. It returns a warning if the two files differ.
-func (k *keyring) load(holdsGroup bool) (warning string, err error) {
+func (k *keyring) load() (warning string, err error) {
 	kept, keptErr := readKeyFile(k.kept())
 	if keptErr != nil && !errors.Is(keptErr, fs.ErrNotExist) {
 		return "", fmt.Errorf("the group key: %w", keptErr)
@@ -74,18 +76,27 @@ func (k *keyring) load(holdsGroup bool) (warning string, err error) {
 		}
 		k.seen[k.file] = k.keys
 		return k.reconcile(kept)
-	case k.keys != nil && kept != nil && !holdsGroup && len(without(k.keys, kept)) > 0:
-		return "", k.otherKey("the key in the ticket")
-	case kept != nil: // the key in a ticket is that of its time
+	case kept != nil:
+		if len(without(k.ticket, kept)) > 0 && !slices.Equal(k.lastGiven(), keyNames(k.ticket)) { // else the key has changed since
+			return "", k.otherKey("the key in the ticket")
+		}
 		k.keys = kept
-	case k.keys == nil && k.found:
+	case k.ticket != nil:
+		k.keys = k.ticket
+	case k.found:
 		k.keys = [][]byte{logmesh.NewKey()}
 		k.seen[k.kept()], k.made = k.keys, true
 		return "", writeKeyFile(k.kept(), k.keys[0])
-	case k.keys == nil:
+	default:
 		return "", explainKeyFile(k.kept(), keptErr)
 	}
 	return "", nil
+}
+
+// lastGiven returns the names in the file givenFileName. It returns none if the node has not written that file.
+func (k *keyring) lastGiven() []string {
+	names, _ := os.ReadFile(filepath.Join(k.dir, givenFileName)) // older versions do not write it
+	return strings.Fields(string(names))
 }
 
 // reconcile chooses between the keys of --group-key and the kept ones.
@@ -94,9 +105,9 @@ func (k *keyring) reconcile(kept [][]byte) (warning string, err error) {
 	if kept == nil || sameKeys(given, kept) {
 		return "", nil
 	}
-	last, err := os.ReadFile(filepath.Join(k.dir, givenFileName))
-	outdated := slices.Equal(strings.Fields(string(last)), keyNames(given))
-	if err != nil { // the file is outdated if it only lacks the newest key
+	last := k.lastGiven()
+	outdated := slices.Equal(last, keyNames(given))
+	if len(last) == 0 { // the file is outdated if it only lacks the newest key
 		outdated = len(without(given, kept)) == 0 && len(without(kept[len(kept)-1:], given)) > 0
 	}
 	switch {
@@ -177,7 +188,7 @@ func (k *keyring) reread(group *logmesh.Group, log *slog.Logger) (changed bool, 
 	return changed, failed
 }
 
-// store writes the accepted keys to the data directory, and then notes that they include all changes of --group-key.
+// store writes the accepted keys to the data directory, and then notes that they include the given ones and their changes.
 func (k *keyring) store() error {
 	if k.dir == "" {
 		return nil
@@ -191,8 +202,12 @@ func (k *keyring) store() error {
 		}
 		k.seen[k.kept()] = k.keys
 	}
-	if k.file == "" {
+	given := k.ticket
+	if k.file != "" {
+		given = k.seen[k.file]
+	}
+	if given == nil {
 		return nil
 	}
-	return datadir.Replace(filepath.Join(k.dir, givenFileName), []byte(strings.Join(keyNames(k.seen[k.file]), "\n")+"\n"))
+	return datadir.Replace(filepath.Join(k.dir, givenFileName), []byte(strings.Join(keyNames(given), "\n")+"\n"))
 }

@@ -176,12 +176,12 @@ func (p *plan) newKeyring() *keyring {
 	k := &keyring{file: p.flags.groupKey}
 	k.found = p.group.Found && !holdsGroup(p.node.Data, p.group.Name) // with another key, the group would refuse the node
 	if p.group.Key != nil {
-		k.keys = [][]byte{p.group.Key}
+		k.ticket = [][]byte{p.group.Key}
 	}
 	switch {
 	case !p.guest:
 		k.dir = p.node.Data
-	case k.file == "" && k.keys == nil: // both groups have one key
+	case k.file == "" && k.ticket == nil: // both groups have one key
 		k.file = filepath.Join(p.node.Data, keyFileName)
 	}
 	return k
@@ -189,7 +189,7 @@ func (p *plan) newKeyring() *keyring {
 
 // loadKeys reads the group keys, or makes one for a founder.
 func (a *app) loadKeys(p plan) error {
-	warning, err := p.keys.load(holdsGroup(p.node.Data, p.group.Name))
+	warning, err := p.keys.load()
 	if warning != "" {
 		a.say("warning: %s", warning)
 	}
