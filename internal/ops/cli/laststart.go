@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/spf13/cobra"
+
 	"github.com/logmesh/logmesh/internal/engine/datadir"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/ops/config"
@@ -150,6 +152,39 @@ func (a *app) reportRestart() {
 			a.say("warning: this start drops --%s of the last start: only a newer version has that setting", name)
 		}
 	}
+}
+
+// replacingLog returns a command that also notes in start.json when it has given the group another log. Otherwise the next
+// start would take it for a start of an older version. The next start does not take the settings in forget.
+func (a *app) replacingLog(cmd *cobra.Command, forget ...string) *cobra.Command {
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		dir, err := a.dataPath()
+		if err != nil {
+			return err
+		}
+		opening := func() string { return openingOf(dir, groupName("", dir)) }
+		last, before := readLastStart(dir), opening()
+		if err := run(cmd, args); err != nil || last.Opening == "" || opening() == before {
+			return err
+		}
+		err = (&startRecorder{dir: dir, file: last.startFile}).update(func(f *startFile) {
+			if !last.unrecorded {
+				f.Opening = opening()
+			}
+			for _, name := range forget {
+				if f.Settings[name] != nil {
+					a.say("the next start does not take --%s of the last one", name)
+					delete(f.Settings, name)
+				}
+			}
+		})
+		if err != nil {
+			a.say("warning: %v", err)
+		}
+		return nil
+	}
+	return cmd
 }
 
 // startRecorder writes start.json. It is safe for concurrent use. A nil recorder writes nothing.
