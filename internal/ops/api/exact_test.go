@@ -109,6 +109,13 @@ func TestRefusedRequests(t *testing.T) {
 		`GET /v1/kv?prefix=a&prefix=b`:                                                            "several values",
 		`GET /v1/kv/k?read=local&minIndex=9`:                                                      "unknown parameter",
 		`GET /v1/kv/k?if_newer=9`:                                                                 "unknown parameter",
+		`GET /v1/kv/k?read=local&index=9`:                                                         "unknown parameter",
+		`GET /v1/kv/k?unchanged_since=9`:                                                          "unknown parameter",
+		`GET /v1/kv?keys_only`:                                                                    "no value",
+		`GET /v1/backup?confirm`:                                                                  "no value",
+		"PUT /v1/kv/k v\nLogmesh-Index: 5":                                                        "Logmesh-Index",
+		"PUT /v1/kv/k v\nLogmesh-TTL: 5":                                                          "lifetimes",
+		"PUT /v1/kv/k v\nIf_Match: *":                                                             "If_match",
 		`GET /v1/tables?machine=a`:                                                                "unknown parameter",
 		`GET /v1/table?machine=logmesh&table=kv&after=abcd`:                                       "not the id",
 		`GET /v1/rows?machine=logmesh&table=kv&key=k&after=abcd`:                                  "one way",
@@ -149,6 +156,8 @@ func TestHarmlessRequests(t *testing.T) {
 		"GET /v1/status?nocache=1&timeout=1s\nIf-None-Match: \"x\"",
 		"GET /livez?a;b x",
 		"PUT /v1/kv/k v\nIf-Match: *\nIf-Unmodified-Since: Sat, 01 Jan 2000 00:00:00 GMT\nContent-Encoding: identity\nExpires: 0",
+		"PUT /v1/kv/k v\nContent-Encoding: UTF-8\nLogmesh-Authorization: Bearer x\nTraceparent: 00",
+		"GET /v1/kv?prefix=&keys_only=",
 		"DELETE /v1/kv/k {}",
 	} {
 		require.Regexp(t, `^200 `, exchange(t.Context(), s, request), request)

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/agnivade/levenshtein"
+
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
 )
 
 // operation is what a method of a route takes. A request that has more is refused, unless no client could mean the rest as
@@ -119,10 +121,13 @@ func (op operation) checkQuery(query url.Values, strict bool) error {
 	return nil
 }
 
+// conditionNames has the words that name conditions in other parts of the API.
+var conditionNames = []string{"etag", "exists", "index", "unchanged_since"}
+
 // resembles reports whether a name looks like a condition, or like a known parameter with a slip.
 func (op operation) resembles(name string) bool {
 	name = strings.ToLower(name[:min(len(name), 100)])
-	return strings.HasPrefix(name, "if") || slices.ContainsFunc(op.query, func(known string) bool {
+	return strings.HasPrefix(name, "if") || slices.Contains(conditionNames, name) || slices.ContainsFunc(op.query, func(known string) bool {
 		return levenshtein.ComputeDistance(name, known) <= 1+len(known)/7
 	})
 }
@@ -172,7 +177,7 @@ func readHint(r *http.Request, name string) string {
 func writeHint(r *http.Request, route, name string) string {
 	const lifetimeHint = `give a value its lifetime with "for" in POST /v1/transaction`
 	value := r.Header.Get(name)
-	switch bare := strings.TrimPrefix(name, "X-"); {
+	switch bare := http.CanonicalHeaderKey(strings.ReplaceAll(strings.TrimPrefix(name, "X-"), "_", "-")); {
 	case name == "If-Unmodified-Since": // If-Match takes its place
 	case bare == "If" || strings.HasPrefix(bare, "If-"):
 		return conditionHint
@@ -185,8 +190,10 @@ func writeHint(r *http.Request, route, name string) string {
 		}
 	case name == "Range" || name == "Content-Range": // RFC 9110, section 14.5
 		return "a write is for the whole value"
-	case name == "Content-Encoding" && !strings.EqualFold(value, "identity"):
+	case name == "Content-Encoding" && !strings.EqualFold(value, "identity") && !strings.EqualFold(value, "utf-8"): // many clients name their charset here
 		return "send the body without compression, or without this header to store it compressed"
+	case strings.HasPrefix(bare, "Logmesh-") && name != transport.SecondAuthorization:
+		return "POST /v1/transaction takes conditions and lifetimes in its body"
 	case bare == "Http-Method-Override" && value != r.Method:
 		return "use the method itself"
 	case bare == requestHeader && route != "/v1/verify" && route != "/v1/watch/ticket": // these change nothing
@@ -219,6 +226,9 @@ func boundedParameter[T cmp.Ordered](r *http.Request, name, kind string, parse f
 
 // boolOf returns a parameter that is true or false, or false.
 func boolOf(r *http.Request, name string) (bool, error) {
+	if slices.Contains(strings.Split(r.URL.RawQuery, "&"), name) { // the client means true
+		return false, fail(CodeBadRequest, "send "+name+"=true", "the parameter %s has no value", name)
+	}
 	text := r.Form.Get(name)
 	if text == "" {
 		return false, nil
