@@ -82,7 +82,6 @@ var layers = []layer{
 	{"internal/testing/programs", []string{"..."}},
 	{"logmeshtest", []string{"codec", "machine", "internal/testing/seam", "p2p", "p2p/p2ptest", "."}},
 	{"admin", []string{"internal/ops/api", "internal/ops/metrics", "internal/ops/web", "."}},
-	{"examples/browser", []string{"admin", "client", "internal/ops/web/webtest", "."}},
 	{"examples/python", []string{"admin", "client"}},
 	{"examples/...", []string{"machine", "mesh", "collections", "."}},
 	{"internal/testing/promises/member", []string{"client", "codec", "machine", "mesh", "collections", "."}}, // a program of a user

@@ -1,5 +1,4 @@
-// Package browser has a web page that shows a table live, and its test.
-package browser
+package integration_test
 
 import (
 	"fmt"
@@ -17,13 +16,14 @@ import (
 	"github.com/logmesh/logmesh/logmeshtest"
 )
 
-func TestPage(t *testing.T) {
+// The page in examples/browser shows a table live.
+func TestBrowserExample(t *testing.T) {
 	longtest.Skip(t)
 	const own = "0123456789abcdef"
 	g := logmeshtest.New(t, 1).Member(0)
 	token, err := g.NewToken(t.Context(), "page", logmesh.RightRead, 0)
 	require.NoError(t, err)
-	files := httptest.NewServer(http.FileServer(http.Dir(".")))
+	files := httptest.NewServer(http.FileServer(http.Dir("../../../examples/browser")))
 	t.Cleanup(files.Close)
 	node := httptest.NewServer(admin.New(g.Node(), g, admin.Options{Token: own, Origins: []string{files.URL}}))
 	t.Cleanup(node.Close)
