@@ -227,12 +227,8 @@ func (g *Group) isFounding() bool {
 // foundsFromList reports whether the group may have to be founded by the first node of Config.Peers, which all nodes
 // have in common. The list then has addresses without peer ids.
 func (g *Group) foundsFromList() bool {
-	return g.cfg.Found && g.logIsEmpty() && g.dialsList()
-}
-
-// dialsList reports whether Config.Peers has addresses without peer ids.
-func (g *Group) dialsList() bool {
-	return slices.ContainsFunc(g.node.dial, func(addr string) bool { return !strings.Contains(addr, "/p2p/") })
+	return g.cfg.Found && g.logIsEmpty() &&
+		slices.ContainsFunc(g.node.dial, func(addr string) bool { return !strings.Contains(addr, "/p2p/") })
 }
 
 func (g *Group) logIsEmpty() bool {

@@ -146,6 +146,7 @@ func (cfg RecoverConfig) explain(err error) error {
 
 // Each restore and each recovery makes a group of its own. An operator who does it on each voter would get several groups
 // that all take writes. So such a node asks the peers in Config.Peers before it leads for the first time.
+// After a restore it waits for all of them: a peer id in a ticket is lost with its disk, and its address may have a rival.
 
 // holdRecovered returns the actors.Config.Hold of a node that has not led since a restore or a recovery, and has peers
 // to ask. Otherwise it returns nil.
@@ -164,8 +165,8 @@ func (g *Group) holdRecovered() func() string {
 				groupdir.Path("", g.cfg.Name), strings.Join(rivals, ", "))
 		case len(silent) == 0:
 			return ""
-		case restored && g.dialsList(), waited < foundingWait, waited < foundingLimit && g.net.Undecided():
-			return "asking the peers in --join for other restores of the group. If they are gone, start this node without them; waiting for " + strings.Join(silent, ", ")
+		case restored, waited < foundingWait, waited < foundingLimit && g.net.Undecided():
+			return "asking the peers of --join for other restores. To lead alone, start this node, and no other, with --found and without --join; waiting for " + strings.Join(silent, ", ")
 		}
 		return ""
 	}

@@ -296,9 +296,18 @@ func (r *restore) end(err error) error {
 		if left := r.empty(); left != nil || r.resumed {
 			return errors.Join(err, left, r.lock.Close())
 		}
-		return errors.Join(err, r.lock.Close(), os.RemoveAll(r.dir))
+		return errors.Join(err, r.unmark(), os.Remove(r.dir))
 	}
-	return errors.Join(r.lock.Close(), os.Remove(filepath.Join(r.dir, unfinishedFile)), database.SyncDir(nil, r.dir))
+	return errors.Join(r.unmark(), database.SyncDir(nil, r.dir))
+}
+
+// unmark deletes unfinishedFile, and then ends its lock. Windows deletes no open file.
+func (r *restore) unmark() error {
+	mark := filepath.Join(r.dir, unfinishedFile)
+	if os.Remove(mark) == nil {
+		return r.lock.Close()
+	}
+	return errors.Join(r.lock.Close(), os.Remove(mark))
 }
 
 // Inspect reads a whole backup and checks that it can be restored. It stores the description in about, and returns the

@@ -151,6 +151,9 @@ func (r *restore) announce(b logmesh.Backup, valid *access.Names) {
 	default:
 		say("these tokens end, unless you give --keep-tokens: %s", tokens)
 	}
+	if time.Since(b.Time) > 24*time.Hour {
+		say("warning: the backup is more than a day old: keys and tokens whose time has run out since then stay valid until you run `logmesh clock confirm`")
+	}
 	say("tokens and tickets with --right that were made after the backup end; indexes and the tokens of locks jump ahead")
 }
 
@@ -192,7 +195,7 @@ func (r *restore) restore(b logmesh.Backup, in io.Reader) error {
 		return err
 	}
 	r.warnOfRest(in)
-	r.app.say("group %s goes on from index %s with this node alone; start it, and it prints the line with which others join:", b.Group, show.Count(b.Index))
+	r.app.say("group %s goes on with this node alone; start it, and it prints the line with which others join:", b.Group)
 	line, needsKey := startLine(data, b.Group)
 	r.app.say("  %s", line)
 	if needsKey {

@@ -18,6 +18,7 @@ import (
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/collections"
 	"github.com/logmesh/logmesh/internal/ops/kv"
+	"github.com/logmesh/logmesh/internal/testing/longtest"
 	"github.com/logmesh/logmesh/machine"
 )
 
@@ -244,4 +245,25 @@ func TestRestoreOnEveryVoter(t *testing.T) {
 		waitFor(t, anew.group[i], logmesh.Voters(3))
 		require.Equal(t, "v", anew.get(i, "k"))
 	}
+}
+
+// All identities are lost with the disks, so the peer id in an old ticket never answers. Its address may have another restore.
+func TestRestoreWithAnOldTicket(t *testing.T) {
+	longtest.Skip(t)
+	t.Parallel()
+	c := newCluster(t, 1)
+	backup := c.backup(0)
+	c.stop(0)
+	data := t.TempDir()
+	_, err := logmesh.Restore(logmesh.RestoreConfig{Data: data}, bytes.NewReader(backup))
+	require.NoError(t, err)
+	n := openNode(t, logmesh.Config{Data: data, Peers: c.addrs})
+	g := joinGroup(t, n, logmesh.GroupConfig{Key: c.key})
+	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second) // longer than a recovered node waits
+	defer cancel()
+	s, err := g.Wait(ctx, func(s logmesh.Status) bool { return s.Open })
+	require.ErrorIs(t, err, context.DeadlineExceeded)
+	require.Contains(t, s.Detail, "without --join")
+	require.NoError(t, n.Close())
+	waitFor(t, joinGroup(t, openNode(t, logmesh.Config{Data: data}), logmesh.GroupConfig{Key: c.key, Found: true}), logmesh.Online)
 }
