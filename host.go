@@ -59,24 +59,32 @@ func (g *Group) Call(ctx context.Context, procedure string, argument []byte) ([]
 // ConfirmClock tells the group that this node's wall clock is right. It answers the alerts clock-gap and clock-differs.
 //
 // The group takes a step of its wall clocks of more than a day for an error, unless several voters agree on it at a start.
-// View.Now follows such a step, but lifetimes do not. passed says that the time of the last step has passed, as in an outage.
-// The rows, tokens and tickets from before it then lose that much of their lifetimes. Otherwise they keep them.
+// View.Now follows such a step, but lifetimes do not. passed says that the time of these steps has passed, as in an outage.
+// The rows, tokens and tickets from before them then lose that much of their lifetimes. Otherwise they keep them.
 //
 // It takes several transactions, and can be called again after an error. The error is a *DeniedError if this node may not
-// operate the group, or else one of Update.
+// operate the group, a *RefusedError if the voters' clocks contradict its own, or else one of Update.
 func (g *Group) ConfirmClock(ctx context.Context, passed bool) error {
 	if err := g.actors.Denied(codec.TypeSetRight); err != nil {
 		return err
 	}
+	what := "confirmed a corrected clock"
+	if passed {
+		what = "confirmed the clock, and that its gaps have passed"
+	}
 	for s := (state.Settlement{Passed: passed}); !s.Done; {
 		var next state.Settlement
-		if err := g.Update(ctx, func(tx *machine.Tx) error {
+		err := g.Update(ctx, func(tx *machine.Tx) (err error) {
 			rows := machine.StateTx(tx)
-			if next = s.Step(rows, time.Now()); next.Changed {
-				access.Record(rows, g.node.id, access.TokenOf(ctx), map[bool]string{true: "confirmed the clock, and that its gap has passed", false: "confirmed a corrected clock"}[passed])
+			if next, err = s.Step(rows, time.Now()); next.Done && next.Changed {
+				access.Record(rows, g.node.id, access.TokenOf(ctx), what)
 			}
-			return nil
-		}); err != nil {
+			return err
+		})
+		if errors.Is(err, state.ErrWrongClock) {
+			return refuse("%v", err)
+		}
+		if err != nil {
 			return err
 		}
 		s = next

@@ -140,8 +140,10 @@ func (r *raftActor) progressed(peer codec.PeerID, from codec.RaftID, p codec.Pro
 		return
 	}
 	r.core.Progressed(from, p)
-	if peer == r.leader || sender.Role == codec.RoleVoter && r.state.LeaderTime().IsZero() {
+	if peer == r.leader {
 		r.state.Heard(p.Time, p.MachineApplied, r.sched.Now())
+	} else if sender.Role == codec.RoleVoter && r.state.LeaderTime().IsZero() {
+		r.state.Relayed(p.Time, p.MachineApplied, r.sched.Now())
 	}
 	reports := map[codec.RaftID]report{}
 	for id, old := range r.reports {

@@ -85,7 +85,7 @@ func (q *queue) end(tx *machine.Tx, id string, d details, retention time.Duratio
 		d.Free = free
 		q.free.Delete(tx, id)
 	}
-	d.Last.At = tx.Now()
+	d.Last.At = groupTime(tx)
 	if d.State == JobFailed {
 		q.details.Set(tx, id, d)
 		q.dead.Set(tx, turnKey{d.Last.At, id}, struct{}{})
@@ -105,7 +105,7 @@ func (q *Queue[T]) Get(v machine.View, id string) (s JobStatus[T], ok bool) {
 	}
 	s = JobStatus[T]{ID: id, State: d.State, Tries: d.Last.Tries - d.Free, Progress: d.Progress, Result: d.Result, Error: d.Error}
 	if d.State == JobScheduled || d.State.Ended() {
-		s.Time = d.Last.At
+		s.Time = d.Last.At.Add(machine.StateTx(v).Offset)
 	}
 	if len(d.Last.Value) > 0 {
 		if err := value.DecodeKnown(d.Last.Value, &s.Value); err != nil {
@@ -160,7 +160,7 @@ func (q *Queue[T]) Retry(tx *machine.Tx, id string) bool {
 	if d.State == JobFailed {
 		q.q.dead.Delete(tx, turnKey{d.Last.At, id})
 	}
-	j := job{At: tx.Now(), Tries: d.Last.Tries + 1, Value: d.Last.Value} // a worker of the last try has lost it
+	j := job{At: groupTime(tx), Tries: d.Last.Tries + 1, Value: d.Last.Value} // a worker of the last try has lost it
 	q.q.details.SetFor(tx, id, details{Retried: j.Tries}, keepFree)
 	q.q.free.SetFor(tx, id, j.Tries, keepFree)
 	q.q.add(tx, id, j)

@@ -281,3 +281,26 @@ func TestTypeOfDeadLetters(t *testing.T) {
 		require.NoError(t, g.Update(t.Context(), add))
 	})
 }
+
+// A job that was added while the date was years ahead does not wait behind one for next month.
+func TestJobAddedWithAWrongClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := machine.New("m")
+		jobs := collections.NewQueue[string](m, "jobs")
+		g := machinetest.New(m)
+		submit(t, g, jobs, "next month", time.Now().AddDate(0, 1, 0))
+		require.NoError(t, g.Update(t.Context(), func(tx *machine.Tx) error {
+			machine.StateTx(tx).Offset = 2 * 365 * 24 * time.Hour
+			jobs.Add(tx, "now")
+			return nil
+		}))
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		defer stop()
+		var got []string
+		_ = jobs.Work(ctx, g, func(_ context.Context, j collections.Job[string]) error {
+			got = append(got, j.Value)
+			return nil
+		})
+		require.Equal(t, []string{"now"}, got)
+	})
+}

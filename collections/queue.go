@@ -96,12 +96,15 @@ func queueAt(t table) *queue {
 	}
 }
 
+// groupTime returns the time by which jobs are stored and ordered. Unlike the date, it does not follow a wrong wall clock.
+func groupTime(v machine.View) time.Time { return machine.StateTx(v).Now }
+
 // add writes a job that has no rows yet.
 func (q *queue) add(tx *machine.Tx, id string, j job) {
 	q.jobs.Set(tx, id, j)
 	k := turnKey{j.At, id}
 	q.order.Set(tx, k, struct{}{})
-	if d := j.At.Sub(tx.Now()); d > 0 {
+	if d := j.At.Sub(groupTime(tx)); d > 0 {
 		q.alarms.SetFor(tx, k, struct{}{}, d)
 	}
 }
@@ -148,7 +151,7 @@ var (
 			// Only the expiry of the alarm counts, because clocks of members differ. So a job
 			// behind one that waits may be ready.
 			if _, waits := q.alarms.Get(tx, k); waits {
-				if k.By.After(tx.Now().Add(maxClockSkew)) {
+				if k.By.After(groupTime(tx).Add(maxClockSkew)) {
 					break
 				}
 				continue
@@ -165,7 +168,7 @@ var (
 				return taken{}, err
 			}
 			j.Tries++
-			j.At = tx.Now().Add(cmp.Or(a.After, hold))
+			j.At = groupTime(tx).Add(cmp.Or(a.After, hold))
 			q.add(tx, first.Key, j)
 			return taken{first.Key, j.Tries, j.Value, a.After}, nil
 		}
@@ -181,7 +184,7 @@ var (
 		if err != nil {
 			return false, err
 		}
-		j.At = tx.Now().Add(a.After)
+		j.At = groupTime(tx).Add(a.After)
 		q.add(tx, a.ID, j)
 		return true, nil
 	})
@@ -222,7 +225,7 @@ func (q *Queue[T]) enqueue(tx *machine.Tx, x T, at time.Time) (id string) {
 	}
 	q.schema.reconcile(t, func() bool { return q.q.jobs.empty(t) && q.q.dead.empty(t) })
 	id = fmt.Sprintf("%012x%s", jobCounter.Add(1), rand.Text()[:13]) // keeps the order within a transaction
-	q.q.add(tx, id, job{At: at, Value: data})
+	q.q.add(tx, id, job{At: at.Add(-t.Offset), Value: data})
 	return id
 }
 

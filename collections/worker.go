@@ -219,7 +219,7 @@ func (q *Queue[T]) giveBack(ctx context.Context, h machine.Host, t taken, change
 func (q *queue) again(tx *machine.Tx, id string, j job, d details, after time.Duration) {
 	d.Returned = j.Tries
 	q.details.SetFor(tx, id, d, keepFree)
-	j.At = tx.Now().Add(after)
+	j.At = groupTime(tx).Add(after)
 	q.add(tx, id, j)
 }
 

@@ -189,7 +189,7 @@ func (b *Batch) request(j *job) bool {
 			b.finish(j, Entry{Result: ResultConflict})
 		} else if !b.block(j, q.Reserve, q.Writes, ResultConflict) {
 			b.reserved.end(j.command.Session, &q)
-			b.finish(j, Entry{Writes: expireAt(q.Writes, b.now, b.calendar)})
+			b.finish(j, Entry{Writes: expireAt(q.Writes, b.now, &b.calendar)})
 		}
 		return true
 	}
@@ -225,7 +225,7 @@ func (b *Batch) request(j *job) bool {
 	b.tx = nil
 	e := Entry{Result: result, Answer: answer}
 	if result == ResultOK {
-		e.Writes = expireAt(tx.writes(), b.now, b.calendar)
+		e.Writes = expireAt(tx.writes(), b.now, &b.calendar)
 		if err := b.forbidden(j.from, e.Writes); err != nil {
 			e = rejection(err)
 		}

@@ -1,25 +1,36 @@
 package state
 
 import (
-	"sync"
+	"slices"
 	"time"
 
 	"github.com/logmesh/logmesh/internal/engine/value"
 )
 
-// Calendar relates the group's time to wall clocks. It is a row, which a group has only after they made a step of more
-// than doubtTime. A wrong clock and a long outage look alike. So the date follows such a step, and lifetimes do not, until
-// an operator says that the time has passed.
+// Calendar relates the group's time to wall clocks. It is a row, which a group has only after they have made a step.
+// A wrong clock and a long outage look alike. So the date follows a step of more than doubtTime, and lifetimes do not,
+// until an operator says that the time has passed.
 type Calendar struct {
 	// Offset is what a date has more than the group's time.
 	Offset time.Duration
-	// Gap is the last step ahead, while it is not known whether that time has passed; 0: there is none.
-	Gap time.Duration
-	// Mark tells the rows that were written after the gap: it is their expiry time modulo markUnit.
+	// Lag is a smaller step ahead that the leader has seen, and that the date has not made up yet. It is no outage.
+	Lag time.Duration
+	// Gaps has the steps ahead of which it is not known whether their time has passed, the newest first. A further
+	// one pushes the oldest out, which then never counts.
+	Gaps [8]Gap
+	// Follow asks the leader to move the date to the voters' clocks, also back.
+	Follow bool
+}
+
+// Gap is a step of wall clocks ahead. The zero value means none.
+type Gap struct {
+	Length time.Duration // 0: the clocks were set back again
+	// Mark tells the rows that were written after the gap and before the next one: it is their expiry time modulo
+	// markUnit, and not 0.
 	Mark int64
 }
 
-// markUnit is a millisecond. One in a million older rows has the mark by chance, and keeps its lifetime.
+// markUnit is a millisecond. One in a million older rows has a mark by chance, and keeps its lifetime.
 const markUnit = 1_000_000
 
 // calendarKey is among the rows that only operators may write.
@@ -36,13 +47,14 @@ func calendarIn(rows Rows) (c Calendar) {
 func (c *Calendar) parse(stored []byte) {
 	*c = Calendar{}
 	_, data := parseValue(stored)
-	if value.DecodeKnown(data, c) != nil || c.Offset.Abs() > lastWall || c.Gap < 0 || c.Gap > lastWall || c.Mark < 0 || c.Mark >= markUnit {
+	odd := func(g Gap) bool { return g.Length < 0 || g.Length > lastWall || g.Mark < 0 || g.Mark >= markUnit }
+	if value.DecodeKnown(data, c) != nil || c.Offset.Abs() > lastWall || c.Lag < 0 || c.Lag > doubtTime || slices.ContainsFunc(c.Gaps[:], odd) {
 		*c = Calendar{}
 	}
 }
 
-func (c Calendar) data() []byte {
-	data, _ := value.Encode(c) // three numbers can always be encoded
+func (c *Calendar) data() []byte {
+	data, _ := value.Encode(*c) // numbers can always be encoded
 	return data
 }
 
@@ -56,53 +68,79 @@ func (c *Calendar) apply(writes []Write) {
 }
 
 // change returns the writes that make c another calendar.
-func (c Calendar) change(to Calendar) []Write {
-	if c == to {
+func (c *Calendar) change(to Calendar) []Write {
+	if *c == to {
 		return nil
 	}
 	return []Write{{OpSet, []byte(calendarKey), appendValue(nil, 0, to.data())}}
 }
 
-// after returns the calendar for wall clocks that are a step ahead of the date, at the group's time now. The date goes
-// back only to undo steps ahead: a machine without a battery starts in 1970.
-func (c Calendar) after(step time.Duration, now int64) Calendar {
+// follow changes the calendar for wall clocks that are a step ahead of the date, at the group's time now. Without Follow,
+// the date goes back only to undo steps ahead: a machine without a battery starts in 1970.
+func (c *Calendar) follow(step time.Duration, now int64) {
 	switch {
 	case step > doubtTime:
-		return Calendar{Offset: c.Offset + step, Gap: step, Mark: (c.Mark + 1 + now%(markUnit-1)) % markUnit}
-	case step >= -doubtTime || c.Offset+step < min(c.Offset, 0)-doubtTime:
-		return c
+		c.ahead(step, now)
+	case step < -doubtTime && (c.Follow || c.Offset+step >= min(c.Offset, 0)-doubtTime):
+		c.back(-step)
+	case step >= -doubtTime && (max(step, 0)-c.Lag).Abs() > maxGap:
+		c.Lag = max(step, 0)
 	}
-	before := c.Offset - c.Gap
-	c.Offset, c.Gap = c.Offset+step, c.Gap+step
-	if c.Gap.Abs() <= maxGap {
-		c.Offset = before
-	}
-	if c.Gap <= doubtTime {
-		c.Gap = 0
-	}
-	return c
+	c.Follow = false
 }
 
-// marked returns the next expiry time that has the mark, while there is a gap. A negative one stays so.
-func (c Calendar) marked(expires int64) int64 {
-	if c.Gap == 0 || expires < 0 {
+// ahead moves the date ahead. The step is a gap, except as far as it undoes one back.
+func (c *Calendar) ahead(step time.Duration, now int64) {
+	gap := Gap{Length: step - c.Lag, Mark: 1 + now%(markUnit-1)}
+	if c.Offset < 0 && step >= -c.Offset-doubtTime {
+		gap.Length += c.Offset
+	}
+	if c.Offset, c.Lag = c.Offset+step, 0; gap.Length <= doubtTime {
+		return
+	}
+	for slices.ContainsFunc(c.Gaps[:], func(g Gap) bool { return g.Mark == gap.Mark }) {
+		gap.Mark = 1 + gap.Mark%(markUnit-1)
+	}
+	copy(c.Gaps[1:], c.Gaps[:])
+	c.Gaps[0] = gap
+}
+
+// back moves the date back, and takes the step off the newest gaps.
+func (c *Calendar) back(step time.Duration) {
+	if newest := c.Gaps[0].Length; (newest - step).Abs() <= maxGap {
+		step = newest
+	}
+	c.Offset, c.Lag = c.Offset-step, 0
+	for i := range c.Gaps {
+		g := &c.Gaps[i]
+		taken := min(step, g.Length)
+		if step, g.Length = step-taken, g.Length-taken; g.Length <= doubtTime {
+			g.Length = 0
+		}
+	}
+	if c.owed(0) == 0 {
+		c.Gaps = [len(c.Gaps)]Gap{}
+	}
+}
+
+// marked returns the next expiry time that has the mark of the newest gap, if there is one. A negative time stays so.
+func (c *Calendar) marked(expires int64) int64 {
+	mark := c.Gaps[0].Mark
+	if mark == 0 || expires < 0 {
 		return expires
 	}
-	return expires + (c.Mark-expires%markUnit+markUnit)%markUnit
+	return expires + (mark-expires%markUnit+markUnit)%markUnit
 }
 
-// beforeGap reports whether an index row is that of a row which was written before the gap.
-func (c Calendar) beforeGap(rows Rows, index string) bool {
-	at := expiryOf(index)
-	if c.marked(at) == at {
-		return false
+// owed returns the length of the gaps since a row was written, by its expiry time. For 0 it returns that of all gaps.
+func (c *Calendar) owed(expires int64) (sum time.Duration) {
+	for _, g := range c.Gaps {
+		if g.Mark == 0 || g.Mark == expires%markUnit {
+			break
+		}
+		sum = min(sum, lastWall-g.Length) + g.Length
 	}
-	stored, ok := rows.Get(index[expiryHead:])
-	if !ok {
-		return false
-	}
-	expires, _ := parseValue(stored)
-	return expires == at // otherwise the index row is older than the row
+	return sum
 }
 
 // Calendar returns the present calendar. Any goroutine may call it.
@@ -110,114 +148,4 @@ func (s *State) Calendar() Calendar {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.view.Calendar
-}
-
-// scanRows limits the index rows that one look or one transaction reads.
-const scanRows = 5000
-
-// overdue remembers where the first row from before a gap may be. No such row is ever added.
-type overdue struct {
-	mu   sync.Mutex
-	of   Calendar
-	from string
-}
-
-// Doubts returns what an operator has to settle. gap is that of the calendar, if a row would have expired in it. ahead is
-// how much this node's wall clock is ahead of the date, if they differ by more than a day. Any goroutine may call it.
-func (s *State) Doubts(local time.Time) (gap, ahead time.Duration) {
-	tx, view, err := s.begin(local, nil, true)
-	if err != nil {
-		return 0, 0
-	}
-	defer view.Close()
-	if ahead = tx.wallAhead(local); view.Calendar.Gap == 0 {
-		return 0, ahead
-	}
-	o, c := &s.overdue, view.Calendar
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.of != c {
-		o.of, o.from = c, string([]byte{expiryKeys})
-	}
-	_ = Protect(func() error { // a row that cannot be read is reported elsewhere
-		n := 0
-		view.Scan(o.from, End(string([]byte{expiryKeys})), false, func(index string, _ []byte) bool {
-			if o.from, n = index, n+1; expiryOf(index)-int64(c.Gap) > tx.Now.UnixNano() {
-				return false
-			}
-			if c.beforeGap(view, index) {
-				gap = c.Gap
-			}
-			return gap == 0 && n < scanRows
-		})
-		return nil
-	})
-	return gap, ahead
-}
-
-// wallAhead returns how much a wall clock is ahead of the date, or 0 if they differ by a day at most.
-func (t *Tx) wallAhead(local time.Time) time.Duration {
-	if d := time.Duration(Wall(local) - t.Date().UnixNano()); d.Abs() > doubtTime {
-		return d
-	}
-	return 0
-}
-
-// Settlement is an operator's word that a wall clock is right. It takes one transaction after the other, and may be
-// begun again at any time.
-type Settlement struct {
-	// Passed says that the time of the gap has passed. The rows from before it then lose that much of their lifetimes.
-	Passed bool
-	// Done says that no step is left, and Changed that the last one has changed the calendar.
-	Done, Changed bool
-
-	mark int64
-	from string // the next index row; empty: the first
-}
-
-// Step makes the writes of the next transaction, and returns the settlement after its commit. local is the right clock.
-func (s Settlement) Step(t *Tx, local time.Time) Settlement {
-	t.reads.key(calendarKey)
-	c := calendarIn(t.base)
-	if s.from == "" || s.mark != c.Mark {
-		s.mark, s.from = c.Mark, string([]byte{expiryKeys})
-	}
-	if s.Done = c.Gap == 0 || !s.Passed || s.shorten(t, c); !s.Done {
-		return s
-	}
-	next := Calendar{Offset: c.Offset + t.wallAhead(local), Mark: c.Mark}
-	s.Changed = next != c
-	t.Set(calendarKey, next.data(), 0) // also unchanged: it conflicts if the leader has just found a gap
-	return s
-}
-
-// shorten takes the gap off the lifetimes of some rows. The leader marks what it writes, so no row loses it twice. It
-// returns true if it has written nothing, and no row is left.
-func (s *Settlement) shorten(t *Tx, c Calendar) (done bool) {
-	n, done := 0, true
-	t.base.Scan(s.from, End(string([]byte{expiryKeys})), false, func(index string, _ []byte) bool {
-		if s.from, n = index, n+1; n > scanRows {
-			done = false
-			return false
-		}
-		if !c.beforeGap(t.base, index) {
-			return true
-		}
-		key := index[expiryHead:]
-		data, _ := t.Get(key)
-		left := time.Duration(expiryOf(index)-t.Now.UnixNano()) - c.Gap
-		if left <= 0 {
-			data = nil
-		}
-		if done = false; t.Written() && t.size+len(key)+len(data) > MaxWrites/2 {
-			return false
-		}
-		if left <= 0 {
-			t.Delete(key)
-		} else {
-			t.Set(key, data, left)
-		}
-		return true
-	})
-	return done
 }

@@ -25,6 +25,9 @@ type lone struct {
 	x     *state.Executor
 	seq   uint64
 
+	asker   time.Duration // the clock of the node that settles is ahead by that
+	refused error         // of its last step
+
 	now    time.Time       // the true time
 	booted time.Duration   // its own clock was ahead by that at the start
 	ahead  []time.Duration // of each voter's wall clock, its own first
@@ -129,7 +132,8 @@ func (l *lone) asks() bool {
 func (l *lone) settle(passed bool, steps int) bool {
 	s := state.Settlement{Passed: passed}
 	for ; !s.Done && steps > 0; steps-- {
-		l.update(func(tx *state.Tx) { s = s.Step(tx, l.now) })
+		l.update(func(tx *state.Tx) { s, l.refused = s.Step(tx, l.now.Add(l.asker)) })
+		l.pass(time.Second)
 	}
 	return s.Done
 }
@@ -186,7 +190,7 @@ func TestFoundedInTheFuture(t *testing.T) {
 	l.restart(0, 0)
 	_, ahead := l.state.Doubts(l.local())
 	require.InDelta(t, -2*year, ahead, float64(time.Minute))
-	require.True(t, l.settle(false, 1))
+	require.True(t, l.settle(false, 3))
 	l.dated(0)
 	l.restart(time.Hour, 0)
 	l.dated(0)
@@ -287,4 +291,72 @@ func TestLatest(t *testing.T) {
 	later := l.now.Add(3 * day)
 	require.WithinDuration(t, l.now, s.Now(later), time.Second)
 	require.WithinDuration(t, later, s.Latest(later), time.Second)
+}
+
+// A machine starts hours behind, and its clock is set. The next start does not take that for an outage.
+func TestSmallStepAndRestart(t *testing.T) {
+	l := newLone(t, -20*time.Hour)
+	l.set("before", 12*time.Hour)
+	l.ahead[0] = 0
+	l.pass(2 * time.Second)
+	l.set("after", 12*time.Hour)
+	for range 2 {
+		l.restart(time.Hour, 0)
+		l.pass(2 * time.Second)
+		l.dated(0)
+	}
+	l.left("before", 10*time.Hour)
+	l.left("after", 10*time.Hour)
+	require.False(t, l.asks())
+}
+
+// Each row loses the outages after its write, also if a wrong clock came between them.
+func TestSeveralGaps(t *testing.T) {
+	l := newLone(t, 0)
+	l.set("ended", 7*day)
+	l.set("first", 30*day)
+	l.restart(10*day, 0)
+	l.set("second", 30*day)
+	l.restart(0, year)
+	l.set("third", 30*day)
+	l.restart(0, 0)
+	l.restart(2*day, 0)
+	l.set("fourth", 30*day)
+	require.True(t, l.asks())
+	require.True(t, l.settle(true, 5))
+	for name, left := range map[string]time.Duration{"ended": 0, "first": 18 * day, "second": 28 * day, "third": 28 * day, "fourth": 30 * day} {
+		l.left(name, left)
+	}
+}
+
+// A node with a wrong clock confirms nothing. If it is the only voter, the date follows it, and no gap comes of that.
+func TestConfirmationByAWrongClock(t *testing.T) {
+	l := newLone(t, 0)
+	l.set("key", day)
+	l.asker = -2 * year
+	require.False(t, l.settle(true, 3))
+	require.ErrorIs(t, l.refused, state.ErrWrongClock)
+	l.dated(0)
+
+	l.restart(0, -2*year)
+	require.True(t, l.settle(true, 3))
+	l.ahead[0], l.asker = 0, 0
+	l.pass(2 * time.Second)
+	l.dated(0)
+	require.False(t, l.asks())
+	require.True(t, l.settle(true, 1))
+	l.left("key", day)
+}
+
+// A node whose clock is behind takes the leader's time, but not that of another voter.
+func TestHeardWithAClockBehind(t *testing.T) {
+	l := newLone(t, 0)
+	l.set("key", day)
+	s, err := state.Open(l.store)
+	require.NoError(t, err)
+	group, local := l.now.Add(time.Hour), l.now.Add(-year)
+	s.Relayed(group.UnixNano(), s.At().Index, local)
+	require.WithinDuration(t, l.now, s.Now(local), 0)
+	s.Heard(group.UnixNano(), s.At().Index, local)
+	require.WithinDuration(t, group, s.Now(local), 0)
 }

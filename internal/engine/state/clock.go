@@ -58,10 +58,12 @@ type leaderClock struct {
 	led   time.Time // when an earlier leadership of this node last used its clock; zero: never
 
 	voters  Voters
-	watched bool  // the leader is told the voters' clocks, so it notes the time in the log
-	stopped bool  // this leadership has ended a time in which no voter ran
-	owed    bool  // the group's time has jumped, and no entry has that yet
-	noted   int64 // the group's time of the last note
+	watched bool          // the leader is told the voters' clocks, so it notes the time in the log
+	stopped bool          // this leadership has ended a time in which no voter ran
+	owed    bool          // the group's time has jumped, and no entry has that yet
+	lag     time.Duration // of the calendar at the beginning; the date makes it up
+	offset  time.Duration // of the calendar then
+	noted   int64         // the group's time of the last note
 }
 
 // next returns the clock of the next leadership.
@@ -96,10 +98,10 @@ func (c *leaderClock) wall(local time.Time) int64 {
 }
 
 // now returns the group's time.
-func (c *leaderClock) now(s *State, calendar Calendar, local time.Time) int64 {
+func (c *leaderClock) now(s *State, calendar *Calendar, local time.Time) int64 {
 	own := c.wall(local) - int64(calendar.Offset)
 	if c.local.IsZero() {
-		c.begin(s, own, local)
+		c.begin(s, calendar, own, local)
 	}
 	if passed := int64(local.Sub(c.local)); passed > 0 {
 		c.group += passed
@@ -110,7 +112,7 @@ func (c *leaderClock) now(s *State, calendar Calendar, local time.Time) int64 {
 }
 
 // begin sets the clock at the beginning of a leadership. own is the group's time by the wall clocks.
-func (c *leaderClock) begin(s *State, own int64, local time.Time) {
+func (c *leaderClock) begin(s *State, calendar *Calendar, own int64, local time.Time) {
 	c.group, c.local = s.Estimate(local), local
 	heard, first := s.LeaderTime(), c.group == 0
 	if c.led.After(heard) { // a leader tells itself nothing
@@ -118,8 +120,11 @@ func (c *leaderClock) begin(s *State, own int64, local time.Time) {
 	}
 	gap := time.Duration(own - c.group)
 	c.stopped = heard.IsZero() && gap > maxGap
-	if first || c.stopped && (gap <= doubtTime || c.voters.Agreed) {
-		c.group, c.owed = own, !first
+	if c.stopped {
+		c.lag, c.offset = min(calendar.Lag, gap), calendar.Offset
+	}
+	if gap -= c.lag; first || c.stopped && (gap <= doubtTime || c.voters.Agreed) {
+		c.group, c.owed = c.group+int64(gap), !first
 	}
 	if !first && (c.stopped || !heard.IsZero() && local.Sub(heard) > maxGap) {
 		c.hold = local.Add(holdTime)
@@ -129,16 +134,19 @@ func (c *leaderClock) begin(s *State, own int64, local time.Time) {
 
 // note returns the calendar for an entry that the leader should write now, if there is one. last is the time of the newest
 // entry. Call now before.
-func (c *leaderClock) note(calendar Calendar, last int64, local time.Time) (next Calendar, due bool) {
+func (c *leaderClock) note(calendar *Calendar, last int64, local time.Time) (next Calendar, due bool) {
 	if !c.watched || c.group-c.noted < int64(noteRetry) {
-		return calendar, false
+		return next, false
 	}
-	step := time.Duration(c.wall(local)-c.group) - calendar.Offset
-	if next = calendar; !c.voters.Local.IsZero() || c.stopped || step < 0 && calendar.Gap > 0 {
-		next = calendar.after(step, c.group)
+	if next = *calendar; c.lag > 0 && next.Offset == c.offset {
+		next.Offset, next.Lag = next.Offset+c.lag, 0
+	}
+	step := time.Duration(c.wall(local)-c.group) - next.Offset
+	if !c.voters.Local.IsZero() || c.stopped || next.Follow || step < 0 && next.owed(0) > 0 {
+		next.follow(step, c.group)
 	}
 	idle := last != 0 && c.group-max(last, c.noted) >= int64(noteEvery)
-	return next, next != calendar || c.owed || idle
+	return next, next != *calendar || c.owed || idle
 }
 
 // holds reports whether rows do not expire yet.

@@ -182,7 +182,7 @@ func (x *Executor) Begin(local time.Time) (*Batch, error) {
 	if err != nil {
 		return nil, err
 	}
-	now := x.clock.now(x.state, x.calendar, local)
+	now := x.clock.now(x.state, &x.calendar, local)
 	b := &Batch{
 		state: x.state, procedures: x.procedures, operator: x.Operator, view: view, ahead: x.ahead.copy(), hints: maps.Clone(x.hints), now: now, lines: x.lines, open: x.open,
 		reserved: x.reserved, jobs: x.reserved.unblock(now),
@@ -192,7 +192,7 @@ func (x *Executor) Begin(local time.Time) (*Batch, error) {
 		b.changes = append(b.changes, x.pending[i].change)
 		b.schemas.ahead(&x.pending[i].change)
 	}
-	if next, due := x.clock.note(x.calendar, x.state.at.Time, local); due {
+	if next, due := x.clock.note(&x.calendar, x.state.at.Time, local); due {
 		x.clock.owed, x.clock.noted = false, now
 		b.jobs = slices.Insert(b.jobs, 0, job{note: new(next), command: groupCommand})
 	}
@@ -209,8 +209,8 @@ func (x *Executor) Due(local time.Time) (time.Duration, bool) {
 	if x.term == 0 {
 		return 0, false
 	}
-	now, d := x.clock.now(x.state, x.calendar, local), time.Duration(math.MaxInt64)
-	if _, due := x.clock.note(x.calendar, x.state.at.Time, local); due || x.due == 0 && !waits {
+	now, d := x.clock.now(x.state, &x.calendar, local), time.Duration(math.MaxInt64)
+	if _, due := x.clock.note(&x.calendar, x.state.at.Time, local); due || x.due == 0 && !waits {
 		return 0, due
 	}
 	if x.due != 0 {

@@ -23,18 +23,24 @@ func (s *State) Latest(local time.Time) time.Time {
 	return now.Add(offset - s.view.Calendar.Offset)
 }
 
-// Heard takes notice of the group's time on another voter, in Unix nanoseconds, which had applied the entries up to an
-// index. Without it, a node that has started since the last entry does not know how old that is. A time far ahead of this
-// node's clock is ignored. Any goroutine may call it.
+// Heard takes notice of the group's time on the leader, in Unix nanoseconds, which had applied the entries up to an
+// index. Without it, a node that has started since the last entry does not know how old that is. Any goroutine may call it.
 func (s *State) Heard(group int64, applied codec.Index, local time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if group == 0 || group > Wall(local)+int64(maxGap-s.view.Calendar.Offset) {
+	if group <= 0 || group > lastWall+lastWall/4 {
 		return
 	}
 	s.clock.fromLeader = local
 	if group > s.clock.now(local) && applied >= s.clock.index {
 		s.clock.set(group, applied, local)
+	}
+}
+
+// Relayed is Heard for another voter. It ignores a time that is far ahead of this node's clock.
+func (s *State) Relayed(group int64, applied codec.Index, local time.Time) {
+	if time.Duration(group-Wall(local)) <= maxGap-s.Calendar().Offset {
+		s.Heard(group, applied, local)
 	}
 }
 
@@ -83,11 +89,11 @@ func (s *State) begin(local time.Time, reads *Reads, readOnly bool) (*Tx, *View,
 func (s *State) now(local time.Time) (_ time.Time, offset time.Duration) {
 	now, offset := s.clock.now(local), s.view.Calendar.Offset
 	if gap := time.Duration(Wall(local)-now) - offset; s.clock.local.IsZero() && gap > 0 {
-		if now == 0 || gap <= doubtTime {
-			now += int64(gap)
-		} else {
-			offset += gap
+		passed := gap - min(s.view.Calendar.Lag, gap)
+		if now != 0 && passed > doubtTime {
+			passed = 0
 		}
+		now, offset = now+int64(passed), offset+gap-passed
 	}
 	if now > s.clock.shown || s.clock.shown-now > int64(maxGap) {
 		s.clock.shown = now

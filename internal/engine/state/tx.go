@@ -235,7 +235,7 @@ func (t *Tx) writes() []Write {
 }
 
 // expireAt replaces the durations in writes by times.
-func expireAt(writes []Write, now int64, c Calendar) []Write {
+func expireAt(writes []Write, now int64, c *Calendar) []Write {
 	for i := range writes {
 		if w := &writes[i]; w.Op == OpSet && w.Value[0] != 0 {
 			d, data := parseValue(w.Value)

@@ -16,7 +16,7 @@ func (a *app) clockCommand() *cobra.Command {
 		Long: `Tell the group that the wall clock of a node is right. Look at that clock first.
 
 After an outage, the keys, tokens and tickets from before it lose its length of their lifetimes, and those
-whose time has come are deleted. Jobs that were due in it run. With --corrected, all of them keep
+whose time has come are deleted. Delayed jobs lose it of their delay. With --corrected, all of them keep
 their lifetimes. If the command is interrupted, run it again.`,
 		Example: "  logmesh clock confirm               the group was down for days\n  logmesh clock confirm --corrected   the clock was wrong, and was set",
 		Args:    exactArgs(),
@@ -24,7 +24,7 @@ their lifetimes. If the command is interrupted, run it again.`,
 		if err := c.ConfirmClock(ctx, !corrected); err != nil {
 			return err
 		}
-		a.say("the group goes by the clock of this node")
+		a.say("the clock is confirmed")
 		return nil
 	})
 	confirm.Flags().BoolVar(&corrected, "corrected", false, "the clock jumped because it was set, so no lifetime has passed")
