@@ -126,7 +126,7 @@ func TestFullDisksTakeDeletes(t *testing.T) {
 					x.free(percent, x.members...)
 					time.Sleep(3 * time.Second) // in a bubble
 					var writes []<-chan tried
-					for range 20 {
+					for range 200 { // the first is due again before the last was refused
 						writes = append(writes, m.run(t.Context(), func() (*Call, error) { return m.Begin(echo("more")) }))
 					}
 					synctest.Wait()

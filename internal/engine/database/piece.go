@@ -15,8 +15,9 @@ import (
 // piece's ends. Pebble splits tables without copying them when it excises a range, and a range without keys changes no
 // row, also not in a snapshot.
 
-// noKey is appended to a key to get one that the database does not have.
-var noKey = []byte(rand.Text())
+// noKey is appended to a key to get one that the database does not have. The zeros put it before the keys
+// that begin with the same bytes.
+var noKey = append(make([]byte, 8), rand.Text()...)
 
 // beyond returns a key just above another one. No key of the database begins with it.
 func beyond(key []byte) []byte { return slices.Concat(key, noKey) }

@@ -117,8 +117,8 @@ func (r *Reclaimer) Stop() {
 	r.db = nil
 }
 
-// Note notes that the keys in [from, to] were written or deleted. It returns false if there are so many changes that
-// the next ones need no note.
+// Note notes that the keys in [from, to] were written or deleted. It returns false if further notes are
+// useless, because the next pass looks everywhere.
 func (r *Reclaimer) Note(from, to []byte, deleted bool) bool { return r.changes.add(from, to, deleted) }
 
 // Reclaim begins a pass in the background if one is due. On a full disk, any change makes it due. Call Reclaim about once a

@@ -18,7 +18,7 @@ import (
 type smallDisk struct {
 	*vfs.MemFS
 	size  atomic.Int64
-	least atomic.Int64 // free space that was seen
+	least atomic.Int64 // free space before a file was removed
 }
 
 func (d *smallDisk) used() (n int64) {
@@ -32,9 +32,12 @@ func (d *smallDisk) used() (n int64) {
 }
 
 func (d *smallDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
-	free := d.size.Load() - d.used()
-	d.least.Store(min(d.least.Load(), free))
-	return vfs.DiskUsage{AvailBytes: uint64(max(free, 0))}, nil
+	return vfs.DiskUsage{AvailBytes: uint64(max(d.size.Load()-d.used(), 0))}, nil
+}
+
+func (d *smallDisk) Remove(name string) error {
+	d.least.Store(min(d.least.Load(), d.size.Load()-d.used()))
+	return d.MemFS.Remove(name)
 }
 
 // testDB is a database with its Reclaimer, and a model of its rows.
@@ -182,22 +185,26 @@ func TestSpaceComesBack(t *testing.T) {
 	}
 }
 
-// S6: the rows that stay are twice the free space, and one table of deletes overlaps them all. No compaction takes
-// the last room, also not those that Pebble begins by itself.
+// S6: the rows that stay are twice the free space, and small tables overlap them all: one of deletes, or so many
+// that Pebble compacts by itself. No compaction takes the last room.
 func TestReclaimWithLittleRoom(t *testing.T) {
 	for _, flushes := range []int{0, 10} {
 		synctest.Test(t, func(t *testing.T) {
 			x := newTestDB(t)
 			x.disk.size.Store(x.disk.used() + 12<<20)
 			x.disk.least.Store(1 << 30)
-			x.deleteThird()
+			if flushes == 0 {
+				x.deleteThird()
+			}
 			for range flushes {
-				x.set("a", 1)
-				x.set("z", 1)
+				for i := 0; i < 400; i += 10 {
+					x.set(key(i)+"/0", 1)
+				}
 				require.NoError(t, x.db.Flush())
 			}
 			x.run(true)
 			x.requireReclaimed()
+			require.Less(t, x.db.Metrics().Levels[0].Sublevels, int32(4), "Pebble has compacted them")
 			require.Greater(t, x.disk.least.Load(), int64(flushFloor))
 		})
 	}

@@ -140,7 +140,7 @@ func (l *Ledger) Damaged() error {
 	return nil
 }
 
-// found records err if it is damage, and returns it. Nobody has needed the damaged bytes, so the next Open may succeed.
+// found records err if it is damage, and returns it. The damaged bytes were not needed, so the next Open may succeed.
 // A ledger with holes cannot be mended, and needs that Open.
 func (l *Ledger) found(err error) error {
 	if l.state().gaps.open {
