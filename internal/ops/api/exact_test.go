@@ -122,6 +122,7 @@ func TestRefusedRequests(t *testing.T) {
 		"GET /v1/kv\nIf-Match: \"x\"":                                                             "If-Match",
 		"PUT /v1/kv/k v\nIf-Unmodified-Since: Sat, 01 Jan 2000 00:00:00 GMT":                      "If-Unmodified-Since",
 		"PUT /v1/kv/k v\nContent-Encoding: gzip":                                                  "Content-Encoding",
+		"PUT /v1/kv/k v\nX-Delete-After: 5":                                                       "lifetime",
 		"PUT /v1/kv/k v\nX-TTL: 5":                                                                "lifetime",
 		"PUT /v1/kv/k v\nExpires: Sat, 01 Jan 2500 00:00:00 GMT":                                  "lifetime",
 		"PUT /v1/kv/k v\nX-HTTP-Method-Override: DELETE":                                          "the method itself",

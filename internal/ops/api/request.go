@@ -182,7 +182,7 @@ func writeHint(r *http.Request, route, name string) string {
 	case bare == "If" || strings.HasPrefix(bare, "If-"):
 		return conditionHint
 	case value == "":
-	case bare == "Ttl":
+	case bare == "Ttl" || bare == "Delete-After" || bare == "Delete-At":
 		return lifetimeHint
 	case bare == "Expires":
 		if at, err := http.ParseTime(value); value != "0" && value != "-1" && (err != nil || at.After(time.Now())) { // others are meant for caches
