@@ -65,7 +65,7 @@ func export(w io.Writer, about any, rows state.Rows, o *state.Origin) error {
 const BackupBuffer = 1 << 20
 
 // ErrNoBackup says that the input does not begin like a backup.
-var ErrNoBackup = errors.New("this is no backup of a logmesh group, or one of another version")
+var ErrNoBackup = errors.New("this is no backup of a logmesh group, or one of another version: give the file as `logmesh backup` wrote it, not compressed")
 
 // ReadBackup reads a whole backup and checks it. It stores the description in about and calls begin, and then add
 // for each page.

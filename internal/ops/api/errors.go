@@ -87,7 +87,7 @@ func asError(err error) *Error {
 	case errors.As(err, new(*logmesh.RefusedError)):
 		return fail(CodeRefused, "", "%s", text)
 	case errors.As(err, new(*logmesh.DiskFullError)):
-		return fail(CodeDiskFull, "nothing was changed; free disk space on these nodes, and writes go on by themselves", "%s", text)
+		return fail(CodeDiskFull, "nothing was changed; delete keys or free disk space on these nodes, and writes go on by themselves", "%s", text)
 	case errors.As(err, new(*logmesh.NoQuorumError)):
 		return fail(CodeNoLeader, "nothing was changed; start the missing voters, and it goes on; if a majority is lost for good, see docs/recovery.md and `logmesh recover --help`", "%s", text)
 	case errors.Is(err, logmesh.ErrNoLeader):

@@ -81,6 +81,9 @@ func (a *app) completeJoin() error {
 		a.say("warning: the file of --join-file is missing; the node goes on with the group in its directory")
 		return nil
 	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return hinted(fmt.Errorf("--join-file: %w", err), "name a file with what `logmesh ticket` prints on a member")
+	}
 	if err != nil {
 		return fmt.Errorf("--join-file: %w", err)
 	}
