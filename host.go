@@ -59,8 +59,8 @@ func (g *Group) Call(ctx context.Context, procedure string, argument []byte) ([]
 // ConfirmClock tells the group that this node's wall clock is right. It answers the alerts clock-gap and clock-differs.
 //
 // The group takes a step of its wall clocks of more than a day for an error, unless several voters agree on it at a start.
-// View.Now follows such a step, but lifetimes do not. passed says that the time of these steps has passed, as in an outage.
-// The rows, tokens and tickets from before them then lose that much of their lifetimes. Otherwise they keep them.
+// View.Now follows such a step, but lifetimes do not. If passed is set, the steps were outages: older rows, tokens and
+// tickets lose that much of their lifetimes. Otherwise they keep them.
 //
 // It takes several transactions, and can be called again after an error. The error is a *DeniedError if this node may not
 // operate the group, a *RefusedError if the voters' clocks contradict its own, or else one of Update.

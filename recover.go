@@ -172,7 +172,7 @@ func (g *Group) holdRecovered() func() string {
 	}
 }
 
-// askConfigured returns the addresses of the configured peers that have another log, and of those that have not answered.
+// askConfigured returns the addresses of two kinds of configured peers. Rivals have another log. Silent ones have not answered.
 // A peer whose log has ended with this one's recovery is neither.
 func askConfigured(peers []p2p.ConfiguredPeer, refusals []p2p.Refusal) (rivals, silent []string) {
 	logs := map[PeerID]*p2p.RefusedError{}

@@ -40,6 +40,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} lacks blocks that were damaged"
           runbook: docs/alerts.md#blocks-missing
+      - alert: LogmeshDiskDamaged
+        expr: logmesh_ledger_damage_found_total > logmesh_ledger_damage_repaired_total or logmesh_ledger_damage_found_total > 2
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has damaged files"
+          runbook: docs/alerts.md#disk-damaged
       - alert: LogmeshMemberDown
         expr: logmesh_group_member_connected == 0 and on (job, group, instance) logmesh_consensus_leads == 1
         for: 2m

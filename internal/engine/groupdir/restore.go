@@ -228,8 +228,8 @@ const (
 	mostLeap = 1 << 52
 )
 
-// leap returns the origin of the same rows at an index that no history of the group has reached, also none that
-// another restore began: no group commits an entry each microsecond. Clients may hold indexes of those histories. The entries in between are one block, which
+// leap returns the origin of the same rows at an index that no client can hold yet, even from another restore.
+// The index follows the clock, and no group commits an entry each microsecond. The skipped entries are one block, which
 // nobody has: the log begins behind it.
 func leap(o *state.Origin, config codec.Configuration, now time.Time) (*state.Origin, error) {
 	byClock := codec.Index(min(max(now.UnixMicro()-leapEpoch*1e6, 0), mostLeap))

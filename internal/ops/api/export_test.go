@@ -17,5 +17,5 @@ func (c *Certificate) Get(log *slog.Logger) *tls.Certificate { return c.get(log)
 // LimitConnections lets the server have n connections. Only that limit refuses requests.
 func (s *Server) LimitConnections(n int) { s.most = n }
 
-// LimitRoom gives the server so many bytes for large bodies and answers, and as many for what it decodes.
+// LimitRoom sets two limits of the server to one size, in bytes: for large bodies and answers, and for what it decodes.
 func (s *Server) LimitRoom(size int64) { s.slots.large, s.slots.decoded = roomOf(size), roomOf(size) }

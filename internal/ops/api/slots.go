@@ -17,7 +17,7 @@ import (
 const (
 	chunkBytes = 64 << 10         // a body up to this size needs no room
 	chunkTime  = 10 * time.Second // limit for each further chunk
-	bodyCopies = 6                // a body takes so many times its size on its way into the log
+	bodyCopies = 6                // copies of a body in memory on its way into the log
 )
 
 // slots limits the number of requests and the memory that they use.
