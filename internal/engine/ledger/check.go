@@ -20,24 +20,47 @@ func (l *Ledger) Tables() ([]uint64, error) {
 // CheckTable reads a table file. If it is damaged, Damaged says so from then on. The ledger can be used and closed
 // meanwhile.
 func (l *Ledger) CheckTable(number uint64, pace database.Pace) error {
-	return l.found(l.store.checkTable(number, l.Tables, pace))
+	mends := l.mends.Load()
+	err := l.store.checkTable(number, l.Tables, pace)
+	if closed := l.enter(); closed != nil {
+		return closed
+	}
+	defer l.leave()
+	if l.mends.Load() != mends { // the file was one of the old database
+		return nil
+	}
+	return l.found(err)
 }
 
 // CheckBlock compares a block with the records that follow from it, as Verify does. If it is damaged, Damaged says so from
 // then on. A block that the ledger does not have is not damaged.
 func (l *Ledger) CheckBlock(number uint64, pace database.Pace) error {
-	here := func() bool { s := l.state(); return s.has(number) && !s.gaps.open }
-	if err := l.enter(); err != nil {
+	size, err := l.checkBlock(number)
+	if err != nil {
 		return err
 	}
-	size, err := 0, error(nil)
-	if here() {
-		size, err = l.store.verifyBlock(number, l.opts.Fold)
-	}
-	if l.leave(); err != nil && here() { // otherwise Prune has deleted it meanwhile
-		return l.found(err)
-	}
 	return pace(size)
+}
+
+// checkBlock is CheckBlock without the pause. It returns the bytes that it has read.
+func (l *Ledger) checkBlock(number uint64) (size int, err error) {
+	if err := l.enter(); err != nil {
+		return 0, err
+	}
+	defer l.leave()
+	here := func() bool { s := l.state(); return s.has(number) && !s.gaps.open }
+	if !here() {
+		return 0, nil
+	}
+	if size, err = l.store.verifyBlock(number, l.opts.Fold); err == nil {
+		return size, nil
+	}
+	l.syncMu.Lock() // Rebase and Drop delete blocks before they change the state
+	defer l.syncMu.Unlock()
+	if !here() {
+		return 0, nil
+	}
+	return 0, l.found(err)
 }
 
 // checkTable returns a *DamageError if a table file is damaged.

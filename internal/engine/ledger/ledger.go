@@ -117,6 +117,7 @@ type Ledger struct {
 	damaged atomic.Pointer[DamageError] // the first that was found since Open, or the last Mend
 	flagged atomic.Bool                 // the next Open knows of it
 	mend    atomic.Pointer[Mend]        // nil: none runs
+	mends   atomic.Uint64               // how many have replaced the database
 }
 
 // state is the part of a ledger that is in memory. A state never changes. Each write

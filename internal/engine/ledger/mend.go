@@ -201,6 +201,7 @@ func (m *Mend) Finish() error {
 	s.reclaimer.Start(s.db)
 	l.change(func(s *state) { s.raft, s.synced = next.raft, next.synced })
 	l.cache.drop(0)
+	l.mends.Add(1)
 	l.damaged.Store(nil)
 	l.flagged.Store(false)
 	return s.remove(damagedFlag)

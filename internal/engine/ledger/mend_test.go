@@ -1,16 +1,23 @@
 package ledger
 
 import (
+	"errors"
+	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/testing/longtest"
 )
 
 const mendLast = 128*10 + 5 // the last entry of the log that rotten makes
@@ -186,4 +193,57 @@ func TestRepairBesideTheBlocks(t *testing.T) {
 	require.Equal(t, foldAll(entries(1, 1, 1)), config)
 	require.NoError(t, l.Close())
 	require.Empty(t, verified(t, fs))
+}
+
+// Blocks that a write is deleting are not damaged.
+func TestCheckBlockDuringRebase(t *testing.T) {
+	whole := founded(t, vfs.NewMem(), 1)
+	grow(t, whole, mendLast)
+	base, err := whole.Base(8)
+	require.NoError(t, err)
+
+	var hold atomic.Bool
+	syncing, release := make(chan struct{}), make(chan struct{})
+	l := founded(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileSyncData && strings.HasSuffix(op.Path, ".log") && hold.Swap(false) {
+			close(syncing)
+			<-release
+		}
+		return nil
+	})), 1)
+	grow(t, l, 300)
+	hold.Store(true)
+	var all sync.WaitGroup
+	all.Go(func() { assert.NoError(t, l.Rebase(base, nil)) })
+	<-syncing
+	require.Eventually(t, func() bool { _, err := l.store.block(0); return err != nil }, longtest.Patience, time.Millisecond)
+	time.AfterFunc(50*time.Millisecond, func() { close(release) })
+	assert.NoError(t, l.CheckBlock(0, noPause))
+	all.Wait()
+	require.NoError(t, l.Damaged())
+}
+
+// A Mend may end while a damaged file of the old database is being read. The new database may have a file of that number.
+func TestCheckTableDuringMend(t *testing.T) {
+	fs := vfs.NewMem()
+	l := founded(t, fs, 1)
+	grow(t, l, mendLast)
+	mend := func() {
+		m, err := l.BeginMend()
+		require.NoError(t, err)
+		require.NoError(t, m.Finish())
+		m.Close()
+	}
+	mend()
+	tables, err := l.Tables()
+	require.NoError(t, err)
+	f, err := fs.OpenReadWrite(fmt.Sprintf("%s/%06d.sst", l.store.dir, tables[0]), vfs.WriteCategoryUnspecified)
+	require.NoError(t, err)
+	once := sync.OnceFunc(func() {
+		mend()
+		_, err = f.WriteAt([]byte("rot"), 5000)
+		require.NoError(t, errors.Join(err, f.Close()))
+	})
+	require.NoError(t, l.CheckTable(tables[0], func(int) error { once(); return nil }))
+	require.NoError(t, l.Damaged())
 }
