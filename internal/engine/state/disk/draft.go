@@ -59,7 +59,8 @@ func (in *incoming) draft(name string) (*draft, error) {
 	return nil, errors.Join(err, fresh.Discard())
 }
 
-// Finish makes the draft the database with the highest number.
+// Finish makes the draft the database with the highest number. If it fails, the old database stays in use, and has to
+// count at the next start.
 func (d *draft) Finish() (state.Store, error) {
 	if err := errors.Join(d.close(), d.failure()); err != nil {
 		return nil, err
@@ -72,12 +73,14 @@ func (d *draft) Finish() (state.Store, error) {
 	if len(list) > 0 {
 		next = list[len(list)-1] + 1
 	}
-	if err := d.rename(d.name, dirName("", next)); err != nil {
-		return nil, err
+	name := dirName("", next)
+	var store *Store
+	if err = d.rename(d.name, name); err == nil {
+		store, err = d.openStore(name, false)
 	}
-	store, err := d.openStore(dirName("", next), false)
 	if err != nil {
-		return nil, err
+		_ = d.fs.Rename(d.in(name), d.dir) // in one step, so that a crash leaves no part of it under the number
+		return nil, errors.Join(err, d.remove(d.in(name)), d.sync(), d.remove(d.dir))
 	}
 	return store, nil
 }
