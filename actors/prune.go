@@ -19,7 +19,7 @@ const (
 func (r *replayer) prune() {
 	r.after(pruneEvery, r.prune)
 	r.alive.Store(new(r.sched.Now()))
-	if r.keepLog < 0 || r.dead || r.mend.working {
+	if r.keepLog < 0 || r.dead || r.mend.needsLog() {
 		return
 	}
 	durable, err := r.state.Durable()

@@ -113,9 +113,9 @@ func (r *replayer) Receive(m any) {
 	switch m := m.(type) {
 	case started:
 		r.publish() // the state may have all of the log
+		r.mend.start(r)
 		r.prune()
 		r.reclaim.start(r)
-		r.mend.start(r)
 		r.prepare()
 	case committed:
 		r.committed(m)

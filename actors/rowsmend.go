@@ -50,8 +50,7 @@ func (m *rowsMend) tick() {
 	if !m.begin(r.state.Files().Damaged()) {
 		return
 	}
-	_, config := r.ledger.RaftApplied()
-	if own, _ := config.ByPeer(r.self); own.Role == codec.RoleVoter && config.Voters() == 1 && r.ledger.Begin().Index > 0 {
+	if r.onlyVoter() && r.ledger.Begin().Index > 0 {
 		m.failed(errOnlyRows)
 	} else if lack := r.state.Size() + ledger.DefaultReserve - r.ledger.Left(r.sched.Now()); lack > 0 {
 		m.failed(fmt.Errorf("a second copy of the rows needs %d MiB more free space", lack>>20+1))
@@ -60,6 +59,20 @@ func (m *rowsMend) tick() {
 	} else {
 		m.wanted.Store(true)
 	}
+}
+
+// onlyVoter reports whether no other voter could send the rows.
+func (r *replayer) onlyVoter() bool {
+	_, config := r.ledger.RaftApplied()
+	own, _ := config.ByPeer(r.self)
+	return own.Role == codec.RoleVoter && config.Voters() == 1
+}
+
+// needsLog reports whether the log must not be pruned: new rows are being made, or only the log has the damaged rows.
+func (m *rowsMend) needsLog() bool {
+	r := m.replay
+	files := r.state.Files()
+	return m.working || files != nil && files.Damaged() != nil && r.ledger.Begin().Index == 0 && r.onlyVoter()
 }
 
 // from makes new rows from the pages of a checkpoint that is not ahead of the old ones, or from nothing. It calls taken
