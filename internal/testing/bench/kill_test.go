@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"log/slog"
@@ -86,10 +87,18 @@ func (v *victim) stands(context.Context, none) (standing, error) {
 	return out, nil
 }
 
-// digest returns the digest after the entry at index last was applied. Nobody writes.
-func (v *victim) digest(ctx context.Context, last codec.Index) (sum []byte, err error) {
+// applied is the digest of a node at an index.
+type applied struct {
+	Peer   codec.PeerID
+	Index  codec.Index
+	Digest []byte
+}
+
+// digest returns the digest once the entry at index last is applied. Later entries may follow: the log is old, so its
+// leader notes the time.
+func (v *victim) digest(ctx context.Context, last codec.Index) (applied, error) {
 	s, err := v.group.Wait(ctx, logmesh.Applied(last))
-	return s.Digest[:], err
+	return applied{v.node.ID(), s.Applied, s.Digest[:]}, err
 }
 
 // A node that is killed during a catch-up continues where its ledger ends. After each
@@ -186,7 +195,7 @@ func (k *killing) judge(last, now standing) {
 
 // finish lets v complete the catch-up, and checks that its rows are what the log means.
 func (k *killing) finish(v *stage.Process) {
-	got, err := stage.Do[[]byte](v, "digest", k.written.Head.Last)
+	got, err := stage.Do[applied](v, "digest", k.written.Head.Last)
 	require.NoError(k.t, err)
 	require.NoError(k.t, v.End())
 	want, err := state.Open(state.NewMemory())
@@ -204,6 +213,13 @@ func (k *killing) finish(v *stage.Process) {
 		return nil
 	})
 	require.NoError(k.t, err)
+	if got.Index > k.written.Head.Last {
+		m, err := k.place(fmt.Sprintf("joiner%d", k.nodes)).open(got.Peer)
+		require.NoError(k.t, err)
+		later, err := m.Ledger.Read(k.written.Head.Last+1, got.Index, 1<<20)
+		require.NoError(k.t, errors.Join(err, m.Close()))
+		require.NoError(k.t, want.Apply(time.Now(), later, nil))
+	}
 	hash := want.At().Hash
-	require.Equal(k.t, hash[:], got)
+	require.Equal(k.t, hash[:], got.Digest)
 }
