@@ -62,17 +62,19 @@ func (g *Group) Call(ctx context.Context, procedure string, argument []byte) ([]
 // View.Now follows such a step, but lifetimes do not. If passed is set, the steps were outages: older rows, tokens and
 // tickets lose that much of their lifetimes. Otherwise they keep them.
 //
-// It takes several transactions, and can be called again after an error. The error is a *DeniedError if this node may not
+// It reports whether there was a step to settle. It takes several transactions, and can be called again after an error.
+// The error is a *DeniedError if this node may not
 // operate the group, a *RefusedError if the voters' clocks contradict its own, or else one of Update.
-func (g *Group) ConfirmClock(ctx context.Context, passed bool) error {
+func (g *Group) ConfirmClock(ctx context.Context, passed bool) (changed bool, err error) {
 	if err := g.actors.Denied(codec.TypeSetRight); err != nil {
-		return err
+		return false, err
 	}
 	what := "confirmed a corrected clock"
 	if passed {
 		what = "confirmed the clock, and that its gaps have passed"
 	}
-	for s := (state.Settlement{Passed: passed}); !s.Done; {
+	s := state.Settlement{Passed: passed}
+	for !s.Done {
 		var next state.Settlement
 		err := g.Update(ctx, func(tx *machine.Tx) (err error) {
 			rows := machine.StateTx(tx)
@@ -82,14 +84,14 @@ func (g *Group) ConfirmClock(ctx context.Context, passed bool) error {
 			return err
 		})
 		if errors.Is(err, state.ErrWrongClock) {
-			return refuse("%v", err)
+			return false, refuse("%v", err)
 		}
 		if err != nil {
-			return err
+			return false, err
 		}
 		s = next
 	}
-	return nil
+	return s.Changed, nil
 }
 
 // backend replicates the state of a group.

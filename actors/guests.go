@@ -114,7 +114,7 @@ func (g *guests) enter(tx *state.Tx, peer codec.PeerID) (e entry) {
 
 // notInvited is the reason for which a restricted group refuses a node.
 func notInvited(peer codec.PeerID) string {
-	return fmt.Sprintf("the group is restricted, and %s has no valid invitation: an operator can make a ticket with `logmesh ticket --right read`", peer.Short())
+	return fmt.Sprintf("the group is restricted, and %s has no valid invitation: an operator can make a ticket with `logmesh ticket --right read`, or `--right operate` for a voter", peer.Short())
 }
 
 // rows calls f with the rows of this node.

@@ -153,6 +153,7 @@ func TestWallClocks(t *testing.T) {
 		l.put(n, "new", day)
 		out, exit := run(t, "clock", "confirm", "--data", n.Dir)
 		require.Zero(t, exit, out)
+		require.Contains(t, out, "its gaps now count")
 		require.False(t, has(t, n, "session"))
 		require.True(t, has(t, n, "new"))
 		n.until("is calm", calm)

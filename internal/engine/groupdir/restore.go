@@ -41,6 +41,12 @@ func isUnfinished(dir string) bool {
 	return err == nil
 }
 
+// Taken reports whether a directory has a member, which Restore does not replace.
+func Taken(dir string) bool {
+	files, _ := os.ReadDir(dir) // Restore reports a directory that cannot be read
+	return len(files) > 0 && !isUnfinished(dir)
+}
+
 // receipt tells which restore has made a directory.
 type receipt struct {
 	Backup     string      `json:"backup"` // its description

@@ -26,7 +26,7 @@ type AccessControl interface {
 	TokenRight(secret string) (name string, r logmesh.Right, ok bool)
 	CheckToken(ctx context.Context, secret string) (name string, r logmesh.Right, err error)
 	KeyStatus(ctx context.Context) logmesh.KeyStatus
-	ConfirmClock(ctx context.Context, passed bool) error
+	ConfirmClock(ctx context.Context, passed bool) (changed bool, err error)
 }
 
 // AccessRequest is the body of a POST to /v1/access/….

@@ -50,7 +50,7 @@ func TestSchemasAreTheTypes(t *testing.T) {
 	for _, of := range []reflect.Type{
 		reflect.TypeFor[logmesh.Status](), reflect.TypeFor[logmesh.Membership](), reflect.TypeFor[logmesh.Event](), reflect.TypeFor[api.Picture](),
 		reflect.TypeFor[api.Syncs](), reflect.TypeFor[api.Peers](), reflect.TypeFor[api.Support](), reflect.TypeFor[api.Page](), reflect.TypeFor[api.Items](), reflect.TypeFor[api.Tables](), reflect.TypeFor[api.Rows](), reflect.TypeFor[api.Records](), reflect.TypeFor[api.Called](), reflect.TypeFor[api.Moment](), reflect.TypeFor[api.WatchTicket](), reflect.TypeFor[api.Transaction](), reflect.TypeFor[api.Written](),
-		reflect.TypeFor[api.Error](), reflect.TypeFor[api.MemberChange](), reflect.TypeFor[logmesh.Access](), reflect.TypeFor[api.AccessRequest](), reflect.TypeFor[api.AccessChanges](), reflect.TypeFor[logmesh.KeyStatus](), reflect.TypeFor[api.Secret](), reflect.TypeFor[api.Tuning](), reflect.TypeFor[api.ClockConfirmation](), reflect.TypeFor[api.Mesh](), reflect.TypeFor[api.MeshItem](), reflect.TypeFor[api.MeshCall](),
+		reflect.TypeFor[api.Error](), reflect.TypeFor[api.MemberChange](), reflect.TypeFor[logmesh.Access](), reflect.TypeFor[api.AccessRequest](), reflect.TypeFor[api.AccessChanges](), reflect.TypeFor[logmesh.KeyStatus](), reflect.TypeFor[api.Secret](), reflect.TypeFor[api.Tuning](), reflect.TypeFor[api.ClockConfirmation](), reflect.TypeFor[api.ClockResult](), reflect.TypeFor[api.Mesh](), reflect.TypeFor[api.MeshItem](), reflect.TypeFor[api.MeshCall](),
 	} {
 		s.put(of)
 	}

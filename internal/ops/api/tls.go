@@ -101,7 +101,12 @@ func (c *Certificate) reload(log *slog.Logger) {
 		c.failure = err.Error()
 		return
 	}
-	if c.failure = ""; changed {
+	if c.failure = ""; !changed {
+		return
+	}
+	if leaf := c.current.Load().Leaf; leaf != nil && time.Now().After(leaf.NotAfter) {
+		log.Warn("the API has a new certificate, which has ended: clients refuse it", "until", leaf.NotAfter)
+	} else {
 		log.Info("the API has a new certificate")
 	}
 }

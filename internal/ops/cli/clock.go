@@ -21,10 +21,16 @@ their lifetimes. If the command is interrupted, run it again.`,
 		Example: "  logmesh clock confirm               the group was down for days\n  logmesh clock confirm --corrected   the clock was wrong, and was set",
 		Args:    exactArgs(),
 	}, func(ctx context.Context, c *api.Client, _ []string) error {
-		if err := c.ConfirmClock(ctx, !corrected); err != nil {
+		switch changed, err := c.ConfirmClock(ctx, !corrected); {
+		case err != nil:
 			return err
+		case !changed:
+			a.say("the group knows of no jump of the clock; nothing was changed")
+		case corrected:
+			a.say("the clock is confirmed; all lifetimes stay")
+		default:
+			a.say("the clock is confirmed; its gaps now count for lifetimes")
 		}
-		a.say("the clock is confirmed")
 		return nil
 	})
 	confirm.Flags().BoolVar(&corrected, "corrected", false, "the clock jumped because it was set, so no lifetime has passed")

@@ -86,6 +86,9 @@ func (r *restore) run() error {
 		return err
 	}
 	defer f.Close() //nolint:errcheck // it is only read
+	if info, err := f.Stat(); err == nil && info.IsDir() {
+		return hinted(fmt.Errorf("%s is a directory", r.path), "name one backup; the names of scheduled backups have their time")
+	}
 	return r.from(f)
 }
 
@@ -117,6 +120,10 @@ func (r *restore) from(source io.Reader) error {
 	if r.dry {
 		r.warnOfRest(in)
 		r.app.say("the backup is whole; nothing was changed")
+		group := cmp.Or(r.cfg.Group, b.Group)
+		if groupdir.Taken(groupdir.Path(r.cfg.Data, group)) {
+			r.app.say("warning: %s has group %q already: restore into an empty directory, with --data", r.cfg.Data, group)
+		}
 		return nil
 	}
 	if _, err := f.Seek(start, io.SeekStart); err != nil {
@@ -195,7 +202,8 @@ func (r *restore) restore(b logmesh.Backup, in io.Reader) error {
 		return err
 	}
 	r.warnOfRest(in)
-	r.app.say("group %s goes on with this node alone; start it, and it prints the line with which others join:", b.Group)
+	r.app.say("group %s goes on with this node alone. Restore on no other node: each restore makes a group of its own.", b.Group)
+	r.app.say("Start it, and let the others join with empty directories; in a restricted group, voters need `logmesh ticket --right operate`:")
 	line, needsKey := startLine(data, b.Group)
 	r.app.say("  %s", line)
 	if needsKey {

@@ -337,7 +337,7 @@ func (a *app) announce(p plan, node *logmesh.Node, group *logmesh.Group, apiAddr
 	line("  API        %s", shownAPI(apiAddr))
 	line("  data       %s", p.node.Data)
 	if group.Status().Restricted || p.invited {
-		line("  the group is restricted: `logmesh ticket --right read` invites nodes")
+		line("  the group is restricted: `logmesh ticket --right read` invites nodes, and `--right operate` voters")
 	} else {
 		line("  join with  %s", shell.Line(programName(), "run", "--data", nextDirName(p.node.Data), "--group-key", key, "--join"))
 		lines[len(lines)-1] += " " + t.String() // it has no secret

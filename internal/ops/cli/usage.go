@@ -227,7 +227,7 @@ func (p plan) explain(err error) error {
 // rejoinHint explains how a node whose log must not take part any more becomes a new
 // member. dir has that log.
 func rejoinHint(dir string) string {
-	return fmt.Sprintf("to come back as a new member: %s, then start again with --join TICKET", shell.Line("mv", dir, dir+".old"))
+	return fmt.Sprintf("to come back as a new member: %s, then start again with --join TICKET and all flags of the first start", shell.Line("mv", dir, dir+".old"))
 }
 
 // recoveryHint explains how to recover the group from this log if no other member is left.

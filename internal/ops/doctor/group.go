@@ -56,7 +56,7 @@ func phase(f *findings, st logmesh.Status) {
 			return
 		}
 		if st.Restricted && !slices.ContainsFunc(st.Members, func(m logmesh.MemberStatus) bool { return m.Self }) {
-			f.warn(check, "start it with a ticket that admits it: an operator makes one with `logmesh ticket --right read`; `logmesh access` lists those that are valid",
+			f.warn(check, "start it with a ticket that admits it: an operator makes one with `logmesh ticket --right read`, or `--right operate` for a voter; `logmesh access` lists those that are valid",
 				"%s: %s", st.Phase, st.Detail)
 			return
 		}

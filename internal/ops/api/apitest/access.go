@@ -71,4 +71,4 @@ func (a *Access) CheckToken(_ context.Context, secret string) (name string, r lo
 }
 
 // ConfirmClock does nothing.
-func (a *Access) ConfirmClock(context.Context, bool) error { return a.Fail }
+func (a *Access) ConfirmClock(context.Context, bool) (bool, error) { return false, a.Fail }
