@@ -105,7 +105,7 @@ func (c *Certificate) reload(log *slog.Logger) {
 		return
 	}
 	if leaf := c.current.Load().Leaf; leaf != nil && time.Now().After(leaf.NotAfter) {
-		log.Warn("the API has a new certificate, which has ended: clients refuse it", "until", leaf.NotAfter)
+		log.Warn("the API has a new certificate, which has ended: clients refuse it")
 	} else {
 		log.Info("the API has a new certificate")
 	}
