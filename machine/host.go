@@ -22,6 +22,14 @@ type host struct {
 	turns map[string]*turn
 }
 
+// Execute refuses a request that is too large, and passes the others to the Backend.
+func (h *host) Execute(ctx context.Context, request []byte) (state.Outcome, error) {
+	if err := state.CheckRequest(request); err != nil {
+		return state.Outcome{}, err
+	}
+	return h.Backend.Execute(ctx, request)
+}
+
 // run calls f in a transaction that records its reads, unless reads is nil.
 func (h *host) run(readOnly bool, reads *state.Reads, f func(*state.Tx) error) (tx *state.Tx, version uint64, err error) {
 	tx, view, err := state.Begin(h.Backend, readOnly, reads)

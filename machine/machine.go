@@ -76,7 +76,7 @@ type View interface {
 
 // A Tx is a View that can also write. It sees its own writes; other transactions see all of
 // them or none. Iterations run over the rows as they were at the start of the loop, so the
-// loop may write. A transaction can write up to 1 MiB. If a read or write fails, nothing is written, even if
+// loop may write. A transaction can write up to 1 MiB; see ErrTooLarge. If a read or write fails, nothing is written, even if
 // the function recovers from the panic.
 type Tx struct{ view }
 
@@ -91,6 +91,13 @@ func (v view) tx() *state.Tx      { return v.t }
 // Host returns the context's error. Functions passed to Update, View, ViewLocal and Define
 // may return NotYet.
 var NotYet = state.ErrNotYet //nolint:errname,staticcheck // it is no failure
+
+// ErrTooLarge says that a transaction exceeds a limit, and has written nothing. Test for it with errors.Is, which also
+// finds it in the *RejectedError of a procedure. Use several transactions, or keep large values elsewhere.
+//
+// A key can have 64 KiB. The keys and values of all writes can have 1 MiB together, with the rows of indexes.
+// A procedure's result counts as a write. Its argument can have another 1 MiB.
+var ErrTooLarge = state.ErrTooLarge
 
 // A Host runs machines. *logmesh.Group is a Host; machinetest.New returns one for tests.
 type Host interface {
@@ -232,5 +239,8 @@ func (e *RejectedError) Error() string {
 
 // Is reports whether target has the text of the error or of an error that it wraps.
 func (e *RejectedError) Is(target error) bool {
+	if target == ErrTooLarge && slices.ContainsFunc(e.texts, state.IsLimitText) { //nolint:errorlint // errors.Is passes the target itself
+		return true
+	}
 	return target != context.Canceled && target != context.DeadlineExceeded && slices.Contains(e.texts, target.Error()) //nolint:errorlint // they are never wrapped
 }

@@ -60,9 +60,6 @@ func (g *group) Now() time.Time                { return time.Now() }
 func (g *group) Confirm(context.Context) error { return nil }
 
 func (g *group) Execute(ctx context.Context, request []byte) (state.Outcome, error) {
-	if len(request) > codec.MaxCommand {
-		return state.Outcome{}, fmt.Errorf("a command of %d bytes: at most %d are allowed", len(request), codec.MaxCommand)
-	}
 	done, err := g.begin(request)
 	if err != nil {
 		return state.Outcome{}, err

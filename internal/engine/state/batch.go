@@ -271,7 +271,7 @@ func (b *Batch) finish(j *job, e Entry) {
 	err := error(nil)
 	b.payload = e.append(b.payload[:0])
 	if c.Payload = b.payload; len(c.Payload) > codec.MaxCommand {
-		err = errors.New("the writes and the answer do not fit into one entry of the log")
+		err = errEntry
 	} else if b.check.parse(c.Payload) != nil { // members would skip it, and all later ones
 		err = errors.New("the writes are malformed")
 	}

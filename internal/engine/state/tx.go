@@ -2,7 +2,6 @@ package state
 
 import (
 	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -48,10 +47,6 @@ type Tx struct {
 	local  *Machines    // of this node; nil: the transaction runs on the leader
 	state  *State       // nil: the transaction was made by NewTx alone
 }
-
-// MaxWrites limits the writes of a transaction, in bytes: 1 MiB, and some room for a key.
-// Leaders send heartbeats between entries, so an entry must not be large.
-const MaxWrites = 1<<20 + 32<<10
 
 // NewTx returns a transaction on rows. Reads are recorded in reads, unless it is nil.
 func NewTx(rows Rows, reads *Reads, readOnly bool) *Tx {
@@ -106,6 +101,12 @@ func (t *Tx) Err() error {
 
 // Get returns a row's data. The caller must not change them.
 func (t *Tx) Get(key string) (data []byte, ok bool) {
+	_, data, ok = t.get(key)
+	return data, ok
+}
+
+// get reads a row. If the transaction has written the row, expires is a duration.
+func (t *Tx) get(key string) (expires int64, data []byte, ok bool) {
 	t.check()
 	if t.reads != nil && !t.wrote(key) {
 		t.reads.key(key)
@@ -113,50 +114,54 @@ func (t *Tx) Get(key string) (data []byte, ok bool) {
 	t.Step() // a disk may fail
 	value, ok := t.rows.Get(key)
 	if ok {
-		_, data = parseValue(value)
+		expires, data = parseValue(value)
 	}
 	t.Done()
-	return data, ok
+	return expires, data, ok
 }
 
-// Left returns how long a row that the transaction has not written exists, or 0 if it never expires.
+// Left reads a row, and returns its remaining lifetime. It returns 0 if the row never expires or does not exist.
+// For a row that the transaction has written, it returns the lifetime that was passed to Set.
 func (t *Tx) Left(key string) time.Duration {
-	if value, ok := t.base.Get(key); ok {
-		if expires, _ := parseValue(value); expires != 0 {
-			return max(time.Duration(expires-t.Now.UnixNano()), 1)
-		}
+	expires, _, _ := t.get(key)
+	if expires == 0 || t.wrote(key) {
+		return time.Duration(expires)
 	}
-	return 0
+	return max(time.Duration(expires-t.Now.UnixNano()), 1)
 }
 
 // Set writes a row. It expires when the commit is a duration ago; 0 means never.
 func (t *Tx) Set(key string, data []byte, expires time.Duration) {
 	if len(key) > maxKey {
-		t.Fail(fmt.Errorf("a key has %d bytes, at most %d are allowed", len(key), maxKey))
+		t.Fail(errKeySize(key))
 	}
-	t.write(len(key) + len(data))
+	t.write(key, len(data))
 	t.own.rows.Set(key, row{data: appendValue(make([]byte, 0, len(data)+10), int64(expires), data)})
 }
 
 // Delete deletes a row.
 func (t *Tx) Delete(key string) {
-	t.write(len(key))
+	t.write(key, 0)
 	t.own.rows.Set(key, row{})
 }
 
 // Clear deletes the rows from <= key < to.
 func (t *Tx) Clear(from, to string) {
-	t.write(len(from) + len(to))
+	t.write(from, len(to))
 	t.own.clear(span{from, to}, 0)
 }
 
-func (t *Tx) write(size int) {
+// write counts a write of a key with size further bytes.
+func (t *Tx) write(key string, size int) {
 	t.check()
 	if t.readOnly {
 		t.Fail(errors.New("a View cannot write")) // the types of package machine prevent it
 	}
-	if t.size += size + 8; t.size > MaxWrites {
-		t.Fail(fmt.Errorf("the transaction writes more than %d MiB: use several, or keep large values elsewhere", MaxWrites>>20))
+	if len(key) > expiryHead+maxKey { // see Write.valid
+		t.Fail(errKeySize(key))
+	}
+	if t.size += len(key) + size + 8; t.size > MaxWrites {
+		t.Fail(errWrites)
 	}
 }
 

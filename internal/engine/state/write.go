@@ -55,9 +55,6 @@ func expiryKey(expires int64, key []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(append(b, expiryKeys), uint64(expires)), key...)
 }
 
-// maxKey limits the key of a row, in bytes, so that an entry can delete it when it expires.
-const maxKey = 64 << 10
-
 // valid reports whether an entry may have the write: any write of a table's row, and the
 // deletion of an index row.
 func (w *Write) valid() bool {

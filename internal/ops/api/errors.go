@@ -26,7 +26,7 @@ const (
 	CodeMethod       Code = "method_not_allowed"  // 405
 	CodeRefused      Code = "refused"             // 409: the leader refused a change of the membership that is unsafe or impossible now
 	CodePrecondition Code = "precondition_failed" // 412: compare-and-swap found another value
-	CodeTooLarge     Code = "too_large"           // 413: key or value above its limit
+	CodeTooLarge     Code = "too_large"           // 413: key, value or transaction above its limit
 	CodeRejected     Code = "rejected"            // 422: committed, but the machine rejected it
 	CodeNoType       Code = "type_unknown"        // 422: the node cannot convert between JSON and the types of a program that it does not run
 	CodeInternal     Code = "internal"            // 500
@@ -78,6 +78,8 @@ func asError(err error) *Error {
 		return coded
 	case errors.As(err, new(*logmesh.UnknownOutcomeError)):
 		return fail(CodeUnknown, "read the key before writing again: the write may have happened, or may yet", "%s", text)
+	case errors.Is(err, machine.ErrTooLarge):
+		return fail(CodeTooLarge, "nothing was changed; write less at once", "%s", text)
 	case errors.As(err, new(*machine.RejectedError)):
 		return fail(CodeRejected, "", "%s", text)
 	case errors.As(err, new(*logmesh.DeniedError)):
