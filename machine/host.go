@@ -40,7 +40,7 @@ func (h *host) run(readOnly bool, reads *state.Reads, f func(*state.Tx) error) (
 	defer tx.End()
 	err = state.Protect(func() error { return f(tx) })
 	if err == nil && !readOnly {
-		err = tx.Err()
+		err = tx.Finish()
 	}
 	return tx, view.At.Version, err
 }

@@ -50,6 +50,7 @@ type Machine struct {
 	tables     map[string]bool
 	procedures map[string]state.Procedure
 	types      map[string][2]reflect.Type // of the procedures' arguments and results
+	indexes    indexes
 }
 
 // New returns a machine. The name is part of the key of every row, so it must not change.
@@ -172,7 +173,7 @@ func Define[A, R any](m *Machine, name string, f func(tx *Tx, argument A) (R, er
 				return err
 			}
 			answer, err = value.Encode(r)
-			return cmp.Or(err, tx.Err())
+			return cmp.Or(err, tx.Finish())
 		})
 		switch {
 		case err == nil:

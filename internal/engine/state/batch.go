@@ -189,7 +189,7 @@ func (b *Batch) request(j *job) bool {
 			b.finish(j, Entry{Result: ResultConflict})
 		} else if !b.block(j, q.Reserve, q.Writes, ResultConflict) {
 			b.reserved.end(j.command.Session, &q)
-			b.finish(j, Entry{Writes: expireAt(q.Writes, b.now, &b.calendar)})
+			b.finish(j, Entry{Writes: expireAt(q.keptWrites(b.now), b.now, &b.calendar)})
 		}
 		return true
 	}

@@ -12,8 +12,14 @@ import (
 // Leaders send heartbeats between entries, so an entry must not be large.
 const MaxWrites = 1<<20 + 32<<10
 
+// MaxSpare limits Tx.Spare, so that the writes still fit into a command.
+const MaxSpare = 24 << 10
+
 // maxKey limits the key of a row, in bytes, so that an entry can delete it when it expires.
 const maxKey = 64 << 10
+
+// KeyFits reports whether a row can have this key.
+func KeyFits(key string) bool { return len(key) <= maxKey }
 
 // ErrTooLarge says that a transaction exceeds a limit: of its writes, of a key, of its request, or of its entry.
 var ErrTooLarge = errors.New("the transaction is too large")

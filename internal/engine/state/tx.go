@@ -30,6 +30,9 @@ type Tx struct {
 	// Exact makes reads fail with ErrOlder if a row has fields that the program lacks. It is set for procedures on the leader.
 	Exact bool
 
+	// Spare is added to MaxWrites, for records beside a row of the largest size. It is at most MaxSpare.
+	Spare int
+
 	base     Rows
 	rows     Rows              // the transaction's writes over base
 	schemas  map[string]string // those of base; nil: read them there
@@ -41,6 +44,9 @@ type Tx struct {
 	open     int // steps that have begun and not ended
 	failed   error
 	over     atomic.Bool
+
+	kept   map[string]time.Duration // the lifetimes with which SetLike has kept an expiry
+	checks []func()                 // see Defer
 
 	lines  *lines       // nil: the transaction does not run on the leader
 	caller codec.PeerID // the node that has called the procedure
@@ -97,6 +103,19 @@ func (t *Tx) Err() error {
 		return errPanic
 	}
 	return t.failed
+}
+
+// Defer adds a check of the rows as the transaction leaves them. The check may call Fail.
+func (t *Tx) Defer(check func()) { t.checks = append(t.checks, check) }
+
+// Finish runs the deferred checks, and returns an error if the transaction has failed.
+func (t *Tx) Finish() error {
+	return Protect(func() error {
+		for ; len(t.checks) > 0 && t.Err() == nil; t.checks = t.checks[1:] {
+			t.checks[0]()
+		}
+		return t.Err()
+	})
 }
 
 // Get returns a row's data. The caller must not change them.
@@ -160,7 +179,7 @@ func (t *Tx) write(key string, size int) {
 	if len(key) > expiryHead+maxKey { // see Write.valid
 		t.Fail(errKeySize(key))
 	}
-	if t.size += len(key) + size + 8; t.size > MaxWrites {
+	if t.size += len(key) + size + 8; t.size > MaxWrites+t.Spare {
 		t.Fail(errWrites)
 	}
 }
@@ -222,6 +241,9 @@ func (t *Tx) wrote(key string) bool {
 // Written reports whether the transaction has written anything.
 func (t *Tx) Written() bool { return t.size > 0 }
 
+// Size returns the bytes that count for MaxWrites.
+func (t *Tx) Size() int { return t.size }
+
 // writes returns the transaction's writes. Their expiry times are durations.
 func (t *Tx) writes() []Write {
 	list := make([]Write, 0, len(t.own.clears)+t.own.rows.Len())
@@ -257,6 +279,7 @@ func expireAt(writes []Write, now int64, c *Calendar) []Write {
 // Request returns the transaction as an encoded Update for the leader.
 func (t *Tx) Request(version uint64) []byte {
 	q := &Request{Version: version, Reads: *t.reads, Reserve: t.Reserve, Writes: t.writes()}
+	t.noteKept(q)
 	b := q.Append(nil)
 	if over := len(b) - codec.MaxCommand; over > 0 {
 		q.Reads.join(len(b) - len((&Request{Version: version, Reserve: t.Reserve, Writes: q.Writes}).Append(nil)) - over)
