@@ -33,6 +33,9 @@ type Tx struct {
 	// Spare is added to MaxWrites, for records beside a row of the largest size. It is at most MaxSpare.
 	Spare int
 
+	// Lists has what the transaction has seen of each list with fields that the program lacks, by the prefix of its rows.
+	Lists map[string]any
+
 	base     Rows
 	rows     Rows              // the transaction's writes over base
 	schemas  map[string]string // those of base; nil: read them there
