@@ -1,6 +1,7 @@
 package web_test
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"io"
@@ -283,6 +284,14 @@ type pageToken struct {
 
 func (a *pageToken) TokenRight(secret string) (name string, r logmesh.Right, ok bool) {
 	return "page", logmesh.RightRead, secret == "lmtok_page" && !a.gone.Load()
+}
+
+func (a *pageToken) CheckToken(_ context.Context, secret string) (string, logmesh.Right, error) {
+	name, right, ok := a.TokenRight(secret)
+	if !ok {
+		return "", 0, &logmesh.RefusedError{Reason: "the token is unknown, was revoked or has ended"}
+	}
+	return name, right, nil
 }
 
 // testRights: a restricted group shows the rights of its members. A token of the group that may read opens all of the
