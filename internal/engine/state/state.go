@@ -46,7 +46,8 @@ type State struct {
 	clock  clock
 	closed bool
 
-	overdue overdue
+	overdue  overdue
+	searches searches
 }
 
 // View is the state at one position. It holds resources until Close.
