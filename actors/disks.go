@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
 const (
@@ -28,6 +29,9 @@ var askRoom = &codec.Propose{}
 type DiskFullError struct{ Reason string } // names the voters
 
 func (e *DiskFullError) Error() string { return "the group takes no writes: " + e.Reason }
+
+// Is tells the workers of a queue to go on.
+func (e *DiskFullError) Is(target error) bool { return target == state.ErrTemporary } //nolint:errorlint // it is never wrapped
 
 // disks records which voters have room on their disks. The leader asks them when its
 // own disk is full, when nothing commits, as the log grows, and while any disk is full. All members hold

@@ -50,6 +50,7 @@ func TestAllDisksFull(t *testing.T) {
 		require.ErrorAs(t, r.Err, &full)
 		require.False(t, r.Maybe)
 		require.Contains(t, full.Reason, "disk full on 3 of 3 voters")
+		require.ErrorIs(t, r.Err, state.ErrTemporary, "workers go on")
 		require.Less(t, time.Since(begun), 5*time.Second)
 
 		time.Sleep(time.Minute) // in a bubble

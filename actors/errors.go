@@ -33,6 +33,9 @@ func (e *UnknownOutcomeError) Error() string {
 
 func (e *UnknownOutcomeError) Unwrap() error { return e.Cause }
 
+// Is tells the workers of a queue to go on.
+func (e *UnknownOutcomeError) Is(target error) bool { return target == state.ErrTemporary } //nolint:errorlint // it is never wrapped
+
 // RefusedError says that the leader refused a request because of the group's present
 // state. Nothing was changed.
 type RefusedError struct{ Reason string }

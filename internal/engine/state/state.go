@@ -254,6 +254,9 @@ func (e *GapError) Error() string {
 // ErrClosed says that the state is closed.
 var ErrClosed = errors.New("closed on this node")
 
+// ErrTemporary matches the errors of a Backend after which the same request may succeed later, such as a full disk.
+var ErrTemporary = errors.New("the group cannot do this at the moment")
+
 // View returns the present state. Close it soon: it keeps old rows on the disk. View may
 // be called by any goroutine.
 func (s *State) View() (*View, error) {
