@@ -85,16 +85,30 @@ func (q *queue) end(tx *machine.Tx, id string, d details, retention time.Duratio
 		d.Free = free
 		q.free.Delete(tx, id)
 	}
+	q.freeKey(tx, id)
+	d = q.fitted(d, d.Last)
 	d.Last.At = groupTime(tx)
 	if d.State == JobFailed {
 		q.details.Set(tx, id, d)
 		q.dead.Set(tx, turnKey{d.Last.At, id}, struct{}{})
-	} else if retention > 0 {
+	} else if retention > 0 && q.room(d.Last) >= 0 {
 		q.details.SetFor(tx, id, d, retention)
 	} else if _, ok := q.details.Get(tx, id); ok {
 		q.details.Delete(tx, id)
 	}
 }
+
+// fitted returns details without a progress that cannot be written together with their job. Only Report of a release
+// accepts one.
+func (q *queue) fitted(d details, j job) details {
+	if d.Progress != nil && sizeOf(d.Progress) > q.room(j) {
+		d.Progress = nil
+	}
+	return d
+}
+
+// sizeOf returns the size of a value in CBOR, or 0 if it has none.
+func sizeOf(x any) int { data, _ := value.Encode(x); return len(data) }
 
 // Get returns the status of a job, and whether the queue knows it: see QueueOptions.Retention. A Watch that calls Get also
 // runs again each time that the worker renews its lease. Get reads up to four rows.
@@ -134,14 +148,14 @@ func (q *Queue[T]) each(v machine.View, rows *Map[turnKey, struct{}]) iter.Seq[J
 
 // Cancel ends a job unless it is done or already cancelled, and reports whether it did. The context of a worker that has
 // the job ends with the cause ErrCancelled, and Done returns ErrLost to it. The queue remembers the job for at least a
-// minute. Cancel reads up to seven rows and writes up to five.
+// minute. Cancel reads up to seven rows and writes up to seven.
 func (q *Queue[T]) Cancel(tx *machine.Tx, id string) bool {
 	d, _ := q.q.status(tx, id)
 	switch d.State {
 	case JobFailed:
 		q.q.dead.Delete(tx, turnKey{d.Last.At, id})
 	case JobWaiting, JobScheduled, JobRunning:
-		_, _ = q.q.take(tx, id, d.Last.Tries) // it has just read the row
+		q.q.remove(tx, id, d.Last)
 	default:
 		return false
 	}
@@ -150,11 +164,11 @@ func (q *Queue[T]) Cancel(tx *machine.Tx, id string) bool {
 	return true
 }
 
-// Retry returns a job that has ended to the queue, as if it had never been tried, and reports whether it did. It reads one
-// row and writes up to five.
+// Retry returns a job that has ended to the queue, as if it had never been tried, and reports whether it did. It does not
+// while an unfinished job has the same key. It reads up to three rows and writes up to seven.
 func (q *Queue[T]) Retry(tx *machine.Tx, id string) bool {
 	d, _ := q.q.details.Get(tx, id)
-	if !d.State.Ended() {
+	if _, taken := q.q.keyHolder(tx, id); taken || !d.State.Ended() {
 		return false
 	}
 	if d.State == JobFailed {
@@ -164,5 +178,6 @@ func (q *Queue[T]) Retry(tx *machine.Tx, id string) bool {
 	q.q.details.SetFor(tx, id, details{Retried: j.Tries}, keepFree)
 	q.q.free.SetFor(tx, id, j.Tries, keepFree)
 	q.q.add(tx, id, j)
+	q.q.takeKey(tx, id)
 	return true
 }

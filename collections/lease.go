@@ -1,6 +1,7 @@
 package collections
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -11,13 +12,15 @@ import (
 )
 
 const (
-	// hold is the lease of a lock, and of a job without QueueOptions: it is lost when its holder has not renewed it for
-	// this long.
+	// hold is the default lease of a lock or job: it is lost when its holder has not renewed it for this long.
 	hold = 10 * time.Second
 	// maxClockDrift is by how much the clocks of a process may differ. They part when the machine
 	// is suspended: the monotonic clock then stands still.
 	maxClockDrift = time.Second
 )
+
+// leaseOf returns the lease for an option.
+func leaseOf(option time.Duration) time.Duration { return max(cmp.Or(option, hold), time.Second) }
 
 // ErrLost means that the caller no longer holds the lock or job.
 var ErrLost = errors.New("no longer held")
@@ -133,7 +136,7 @@ func (l *lease) during(ctx context.Context, f func(context.Context) error) error
 
 // keep renews the lease until ctx ends. It calls lose when the lease may end soon.
 func (l *lease) keep(ctx context.Context, lose context.CancelCauseFunc) {
-	safe := l.hold * 9 / 10 // after the last successful renewal
+	safe := l.hold / 10 * 9 // after the last successful renewal
 	expiry := time.AfterFunc(safe-time.Since(l.asked), func() { lose(ErrLost) })
 	defer expiry.Stop()
 	tick := time.NewTicker(l.hold / 4)

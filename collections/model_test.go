@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/machine"
 	"github.com/logmesh/logmesh/machine/machinetest"
 )
@@ -31,8 +33,11 @@ type jobModel struct {
 	number   int
 	state    JobState
 	until    time.Time // end of the state
-	worker   int       // the newest one
-	retries  int       // by users
+	turn     time.Time // by which it waits. A renewal leaves it
+	priority int
+	key      string
+	worker   int // the newest one
+	retries  int // by users
 	tries    int
 	progress any
 	error    string
@@ -49,12 +54,22 @@ func (j *jobModel) shown(now time.Time) JobState {
 	return JobWaiting
 }
 
-func (j *jobModel) set(s JobState, until time.Time) { j.state, j.until = s, until }
+func (j *jobModel) set(s JobState, until time.Time) { j.state, j.until, j.turn = s, until, until }
+
+// holder returns the unfinished job with a key, or nil.
+func (m *queueModel) holder(key string) *jobModel {
+	for _, j := range m.jobs {
+		if key != "" && j.key == key && !j.state.Ended() {
+			return j
+		}
+	}
+	return nil
+}
 
 func (m *queueModel) take(now time.Time) *jobModel {
 	var first *jobModel
 	for _, j := range m.jobs {
-		if j.shown(now) == JobWaiting && (first == nil || cmp.Or(j.until.Compare(first.until), cmp.Compare(j.id, first.id)) < 0) {
+		if j.shown(now) == JobWaiting && (first == nil || cmp.Or(first.priority-j.priority, j.turn.Compare(first.turn), cmp.Compare(j.id, first.id)) < 0) {
 			first = j
 		}
 	}
@@ -72,7 +87,7 @@ func (m *queueModel) fail(j *jobModel, now time.Time, failure string) {
 	if j.tries >= m.options.MaxTries {
 		j.set(JobFailed, now)
 	} else {
-		j.set(JobScheduled, now.Add(time.Second<<(j.tries-1)))
+		j.set(JobScheduled, now.Add(min(m.options.Backoff<<(j.tries-1), m.options.MaxBackoff)))
 	}
 }
 
@@ -111,13 +126,44 @@ func TestQueueModel(t *testing.T) {
 			r := rand.New(rand.NewPCG(s, 0))
 			m := machine.New("m")
 			o := QueueOptions{MaxTries: 1 + r.IntN(4), Retention: time.Duration(1+r.IntN(20)) * time.Minute, Lease: time.Duration(5+r.IntN(20)) * time.Second}
+			o.Backoff, o.MaxBackoff = time.Duration(1+r.IntN(9))*time.Second, time.Duration(1+r.IntN(30))*time.Second
 			c := &queueTest{t, r, machinetest.New(m), NewQueue[int](m, "jobs").With(o), &queueModel{options: o}, nil, []string{fmt.Sprint("-seed ", s)}}
 			for range 60 {
 				c.step(time.Now())
 				require.NoError(t, c.ViewLocal(t.Context(), func(v machine.View) error { c.compare(v); return nil }))
 			}
+			c.empty()
 		})
 	}
+}
+
+// empty cancels all jobs, and checks that they leave no rows.
+func (c *queueTest) empty() {
+	require.NoError(c, c.Update(c.Context(), func(tx *machine.Tx) error {
+		for _, j := range c.model.jobs {
+			c.queue.Cancel(tx, j.id)
+		}
+		return nil
+	}))
+	time.Sleep(c.model.options.Retention + time.Minute) // in a bubble
+	synctest.Wait()
+	require.Empty(c, rowsLeft(c.T, c), "%q", c.log)
+}
+
+// rowsLeft returns the keys of all rows of the tables but the schemas, and of the rows that say when they expire.
+func rowsLeft(t *testing.T, h machine.Host) (keys []string) {
+	require.NoError(t, h.ViewLocal(t.Context(), func(v machine.View) error {
+		tx := machine.StateTx(v)
+		from, _ := state.AllRows()
+		tx.Scan(from, "u", false, func(key string, _ []byte) bool {
+			if !strings.HasPrefix(key, state.SchemaTable) {
+				keys = append(keys, key)
+			}
+			return true
+		})
+		return nil
+	}))
+	return keys
 }
 
 // step does something.
@@ -142,10 +188,11 @@ func (c *queueTest) step(now time.Time) {
 			job.set(JobCancelled, now.Add(c.model.options.Retention))
 		}
 	case n == 5:
-		can := job.shown(now).Ended()
+		can := job.shown(now).Ended() && c.model.holder(job.key) == nil
 		c.change("retry", job, can, func(tx *machine.Tx) bool { return c.queue.Retry(tx, job.id) })
 		if can {
-			*job = jobModel{id: job.id, number: job.number, retries: job.retries + 1, state: JobScheduled, until: now}
+			*job = jobModel{id: job.id, number: job.number, priority: job.priority, key: job.key, retries: job.retries + 1}
+			job.set(JobScheduled, now)
 		}
 	case n <= 7:
 		d := time.Duration(c.IntN(60_000)) * time.Millisecond
@@ -158,9 +205,18 @@ func (c *queueTest) step(now time.Time) {
 }
 
 func (c *queueTest) submit(now time.Time) {
-	j := &jobModel{number: len(c.model.jobs), state: JobScheduled, until: now.Add(time.Duration(max(0, c.IntN(120)-60)) * time.Second)}
-	c.model.jobs = append(c.model.jobs, j)
-	c.change("submit", j, true, func(tx *machine.Tx) bool { j.id = c.queue.Submit(tx, j.number, j.until); return true })
+	j := &jobModel{number: len(c.model.jobs), priority: max(0, c.IntN(2*MaxPriority+1)-MaxPriority), key: []string{"", "", "a", "b-p1"}[c.IntN(4)]}
+	j.set(JobScheduled, now.Add(time.Duration(max(0, c.IntN(120)-60))*time.Second))
+	holder := c.model.holder(j.key)
+	c.change("submit", j, holder == nil, func(tx *machine.Tx) (added bool) {
+		j.id, added = c.queue.SubmitWith(tx, j.number, JobOptions{At: j.until, Key: j.key, Priority: j.priority})
+		return added
+	})
+	if holder == nil {
+		c.model.jobs = append(c.model.jobs, j)
+	} else {
+		require.Equal(c, holder.id, j.id, "%q", c.log)
+	}
 }
 
 // change runs what a user does with a job.
@@ -220,7 +276,7 @@ func (c *queueTest) work(n int, w *try, now time.Time) {
 		}
 	case n == 11:
 		done("renew")
-		call.After = time.Duration(1+c.IntN(60)) * time.Second
+		call = renewal(call.Queue, w.real.taken, time.Duration(1+c.IntN(60))*time.Second)
 		_, err = renewJob.Call(c.Context(), c, call)
 		if holds {
 			w.job.until = now.Add(call.After)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"runtime/debug"
 	"time"
 
@@ -14,16 +13,15 @@ import (
 )
 
 const (
-	firstRetry = time.Second
-	lastRetry  = time.Hour
-	// lastUnread is the longest delay of a job that a worker could not read.
-	lastUnread = time.Minute
 	// keepFree is how long the group remembers the tries that do not count, and the details of a job. Usually the job
 	// ends earlier.
 	keepFree = 30 * 24 * time.Hour
 	// maxError limits the text of a failure, in bytes.
 	maxError = 4096
 )
+
+// unread has the delays of a job that a worker could not read.
+var unread = QueueOptions{Backoff: time.Second, MaxBackoff: time.Minute}
 
 // ErrCancelled is the cause with which the context of a worker's function ends if its job is cancelled.
 var ErrCancelled = errors.New("the job was cancelled")
@@ -32,10 +30,11 @@ var ErrCancelled = errors.New("the job was cancelled")
 const gone = "the process of the worker has ended"
 
 // Work runs a worker: it waits for jobs and runs f for each, one at a time, until ctx ends or
-// the Host fails. Call it n times for n workers.
+// the Host fails: the group has closed on this node, or the node may not write. Call it n times for n workers.
+// No job ends Work. If the group refuses a step, for example because its disks are full, Work logs that and asks again.
 //
 // A job is done when f returns nil. If f returns an error or panics, the job is retried after
-// 1 s, and the delay doubles after each further failure, up to an hour. After QueueOptions.MaxTries,
+// QueueOptions.Backoff: by default after 1 s, and twice as long after each further failure. After QueueOptions.MaxTries,
 // the job is a dead letter. If f calls runtime.Goexit, the job has failed, too, and Work ends.
 //
 // When ctx ends, or the group closes on this node, the context of f ends, too. If f then returns
@@ -52,16 +51,17 @@ const gone = "the process of the worker has ended"
 // goes back to the queue for a moment, and the try does not count. Fields that T lacks are ignored.
 //
 // If workers wait on several nodes, a job goes to the node that has waited longest.
-// A job costs two transactions, and one in each quarter of the time of its lease.
+// A job costs two transactions, and a small one in each quarter of the time of its lease.
 func (q *Queue[T]) Work(ctx context.Context, h machine.Host, f func(ctx context.Context, j Job[T]) error) error {
 	ctx, done := untilClose(ctx, h)
 	defer done()
 	q = &Queue[T]{queueAt(q.q.place().table()), q.schema, q.options} // the group need not run the queue's machine
 	for {
-		next, asked, err := take(ctx, h, takeJob, queueArgument{Queue: q.q.place(), After: q.options.Lease}, patience, func(ctx context.Context, t taken) {
-			q.handBack(ctx, h, t, 0)
-		})
-		if err != nil {
+		var (
+			next  taken
+			asked time.Time
+		)
+		if err := retry(ctx, h, q.q.name, func() (err error) { next, asked, err = q.next(ctx, h); return err }); err != nil {
 			return closedError(ctx, err)
 		}
 		if cmp.Or(next.Lease, hold) != q.options.Lease {
@@ -79,7 +79,7 @@ func (q *Queue[T]) Work(ctx context.Context, h machine.Host, f func(ctx context.
 		if err := value.DecodeKnown(next.Value, &j.Value); err != nil {
 			logger(ctx, h).Warn("this program cannot read a job, and leaves it to others", "queue", q.q.name, "job", next.ID, "err", err)
 			finish(ctx, patience, func(ctx context.Context) {
-				q.handBack(ctx, h, next, min(firstRetry<<min(free, 6), lastUnread))
+				q.handBack(ctx, h, next, unread.backoff(free+1))
 			})
 			continue
 		}
@@ -87,9 +87,30 @@ func (q *Queue[T]) Work(ctx context.Context, h machine.Host, f func(ctx context.
 	}
 }
 
+// next waits for a job, and takes it. asked is when the successful request was sent.
+func (q *Queue[T]) next(ctx context.Context, h machine.Host) (t taken, asked time.Time, err error) {
+	a := queueArgument{Queue: q.q.place(), After: q.options.Lease}
+	t, asked, err = take(ctx, h, takeJob, a, patience, func(ctx context.Context, t taken) { q.handBack(ctx, h, t, 0) })
+	if !errors.As(err, new(*machine.RejectedError)) {
+		return t, asked, err
+	}
+	// A program of a release may have added a job that does not fit into an entry twice. An Update needs no answer.
+	refusal := err
+	asked = time.Now()
+	if h.Update(ctx, func(tx *machine.Tx) (err error) {
+		if t, err = dispatch(tx, a); err != nil {
+			return refusal
+		}
+		return nil
+	}) != nil {
+		return t, asked, refusal
+	}
+	return t, asked, nil
+}
+
 // try runs f for a job. Then it ends the job, or returns it to the queue.
 func (q *Queue[T]) try(ctx context.Context, h machine.Host, j Job[T], asked time.Time, f func(context.Context, Job[T]) error) {
-	a := queueArgument{Queue: q.q.place(), ID: j.taken.ID, Tries: j.taken.Tries, After: q.options.Lease}
+	a := renewal(q.q.place(), j.taken, q.options.Lease)
 	handBack := func(ctx context.Context) { q.handBack(ctx, h, j.taken, 0) }
 	done := func(ctx context.Context) {
 		if q.options.Retention == 0 {
@@ -157,16 +178,6 @@ func (q *queue) untilCancelled(ctx context.Context, h machine.Host, id string) (
 	}
 }
 
-// logger returns the logger of the group.
-func logger(ctx context.Context, h machine.Host) *slog.Logger {
-	log := slog.Default()
-	_ = h.ViewLocal(context.WithoutCancel(ctx), func(v machine.View) error { // it fails if the group is closed
-		log = machine.StateTx(v).Logger()
-		return nil
-	})
-	return log
-}
-
 // handBack returns a job to the queue without a try. Workers get it after some time. If another worker has got the job
 // meanwhile, only the try is taken back.
 func (q *Queue[T]) handBack(ctx context.Context, h machine.Host, t taken, after time.Duration) {
@@ -199,7 +210,7 @@ func (q *Queue[T]) fail(ctx context.Context, h machine.Host, t taken, failure st
 			q.q.end(tx, t.ID, d, 0)
 			return nil
 		}
-		q.q.again(tx, t.ID, j, d, min(firstRetry<<min(tries-1, 12), lastRetry))
+		q.q.again(tx, t.ID, j, d, q.options.backoff(tries))
 		return nil
 	})
 }
@@ -218,7 +229,7 @@ func (q *Queue[T]) giveBack(ctx context.Context, h machine.Host, t taken, change
 // again returns a job that take has removed to the queue.
 func (q *queue) again(tx *machine.Tx, id string, j job, d details, after time.Duration) {
 	d.Returned = j.Tries
-	q.details.SetFor(tx, id, d, keepFree)
+	q.details.SetFor(tx, id, q.fitted(d, j), addDurations(after, keepFree))
 	j.At = groupTime(tx).Add(after)
 	q.add(tx, id, j)
 }
@@ -259,11 +270,14 @@ func (q *Queue[T]) Check(v machine.View, j Job[T]) error {
 	return nil
 }
 
-// Report is like Check, and sets the progress in the job's status, for example to a percentage. It reads two rows and
-// writes one.
+// Report is like Check, and sets the progress in the job's status, for example to a percentage. It returns
+// machine.ErrTooLarge if the progress and the job's value have more than 1 MiB together. It reads two rows and writes one.
 func (q *Queue[T]) Report(tx *machine.Tx, j Job[T], progress any) error {
 	if err := q.Check(tx, j); err != nil {
 		return err
+	}
+	if size, room := sizeOf(progress), q.q.room(job{Value: j.taken.Value}); size > room {
+		return fmt.Errorf("%s: %w: the progress has %d bytes, and this job has room for %d", q.q.name, machine.ErrTooLarge, size, room)
 	}
 	d, _ := q.q.details.Get(tx, j.taken.ID)
 	d.Progress = progress
