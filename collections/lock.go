@@ -2,6 +2,7 @@ package collections
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/logmesh/logmesh/machine"
@@ -13,19 +14,35 @@ type Lock struct {
 	table
 	held   *Map[bool, holder]
 	tokens *Map[bool, uint64]
+	lease  time.Duration
 }
+
+// LockOptions say how this program holds a Lock. Holders may have different ones.
+type LockOptions struct {
+	// Lease is the time after which others get the lock of a holder that has disappeared. Holders renew their leases after
+	// a quarter of that time. A holder may lose a lease of under 5 s when the group elects a leader. Default: 10 s.
+	// Minimum: 1 s.
+	Lease time.Duration
+}
+
+// ErrHeld means that TryDo has found the lock held.
+var ErrHeld = errors.New("the lock is held")
 
 type holder struct {
 	Token uint64
 	Name  string
 }
 
-// NewLock returns the lock with that name and keys.
+// NewLock returns the lock with that name and keys. A lock that has been held keeps one small row for good: the count of
+// its tokens.
 func NewLock(m *machine.Machine, name string, of ...any) *Lock { return lockAt(newTable(m, name, of)) }
 
 func lockAt(t table) *Lock {
-	return &Lock{t, mapAt[bool, holder](t, mainPart), mapAt[bool, uint64](t, secondPart)}
+	return &Lock{t, mapAt[bool, holder](t, mainPart), mapAt[bool, uint64](t, secondPart), hold}
 }
+
+// With returns the same lock with other options.
+func (l *Lock) With(o LockOptions) *Lock { return &Lock{l.table, l.held, l.tokens, leaseOf(o.Lease)} }
 
 // place tells a procedure of this package where a collection is.
 type place struct{ Name, Base, Of []byte }
@@ -39,6 +56,10 @@ func (p place) table() table {
 type lockArgument struct {
 	Lock   place
 	Holder holder
+
+	// Leaders of the releases do not know these fields. The caller's node then runs the procedure.
+	Lease time.Duration `cbor:",omitzero"` // 0: hold
+	Try   bool          `cbor:",omitzero"`
 }
 
 // lockPatience is how long a free lock waits for the node that has waited longest. That node needs a round trip to
@@ -52,13 +73,16 @@ var (
 		if _, held := l.held.Get(tx, false); held {
 			free = 0
 		}
-		if !machine.StateTx(tx).Turn(l.held.from, free, lockPatience) {
+		if a.Try && free == 0 {
+			return 0, ErrHeld
+		}
+		if !a.Try && !machine.StateTx(tx).Turn(l.held.from, free, lockPatience) {
 			return 0, machine.NotYet
 		}
 		last, _ := l.tokens.Get(tx, false)
 		token := max(last+1, machine.StateTx(tx).LeastToken())
 		l.tokens.Set(tx, false, token)
-		l.held.SetFor(tx, false, holder{token, a.Holder.Name}, hold)
+		l.held.SetFor(tx, false, holder{token, a.Holder.Name}, leaseOf(a.Lease))
 		return token, nil
 	})
 	renewLock = machine.Define(builtin, "lock.renew", func(tx *machine.Tx, a lockArgument) (bool, error) {
@@ -66,7 +90,7 @@ var (
 		if err := l.Check(tx, a.Holder.Token); err != nil {
 			return false, err
 		}
-		l.held.SetFor(tx, false, a.Holder, hold)
+		l.held.SetFor(tx, false, a.Holder, leaseOf(a.Lease))
 		return true, nil
 	})
 	releaseLock = machine.Define(builtin, "lock.release", func(tx *machine.Tx, a lockArgument) (bool, error) {
@@ -86,7 +110,7 @@ var (
 // If ctx ends while Do waits, Do returns at once, and the caller does not get the lock later. If f
 // panics or calls runtime.Goexit, Do releases the lock first.
 //
-// The lock is a lease of 10 s that Do renews while f runs. If it cannot be renewed, the
+// The lock is a lease of 10 s, or LockOptions.Lease, that Do renews while f runs. If it cannot be renewed, the
 // context of f is cancelled before the lease ends, and Do returns an error that matches
 // ErrLost. A process that is suspended and resumed may still run f for a moment after
 // another holder took over. The token protects against that: it is higher than the token of
@@ -94,23 +118,39 @@ var (
 // reject lower tokens. After a restore or a recovery, tokens are at least the Unix time in
 // microseconds, so that they are also higher than those that the group has forgotten.
 //
-// Each Do costs a transaction to acquire the lock, one to release it, and one every 2.5 s.
+// Each Do costs a transaction to acquire the lock, one to release it, and one in each quarter of the time of the lease.
 func (l *Lock) Do(ctx context.Context, h machine.Host, name string, f func(ctx context.Context, token uint64) error) error {
+	return l.do(ctx, h, name, false, f)
+}
+
+// TryDo is like Do, but does not wait for another holder: it returns ErrHeld, and does not run f. It gets a lock that is
+// free even if others wait for their turn.
+func (l *Lock) TryDo(ctx context.Context, h machine.Host, name string, f func(ctx context.Context, token uint64) error) error {
+	return l.do(ctx, h, name, true, f)
+}
+
+func (l *Lock) do(ctx context.Context, h machine.Host, name string, try bool, f func(ctx context.Context, token uint64) error) error {
 	ctx, done := untilClose(ctx, h)
 	defer done()
-	a := lockArgument{Lock: l.place(), Holder: holder{Name: name}}
+	a := lockArgument{Lock: l.place(), Holder: holder{Name: name}, Try: try}
+	if l.lease != hold {
+		a.Lease = l.lease
+	}
 	release := func(ctx context.Context, token uint64) {
-		ctx, cancel := context.WithTimeout(ctx, hold)
+		ctx, cancel := context.WithTimeout(ctx, l.lease)
 		defer cancel()
-		_, _ = releaseLock.Call(ctx, h, lockArgument{a.Lock, holder{token, name}}) // otherwise the lease expires
+		_, _ = releaseLock.Call(ctx, h, lockArgument{Lock: a.Lock, Holder: holder{token, name}}) // otherwise the lease expires
 	}
 	token, asked, err := take(ctx, h, takeLock, a, 0, release)
+	if errors.Is(err, ErrHeld) {
+		return ErrHeld
+	}
 	if err != nil {
 		return closedError(ctx, err)
 	}
-	a.Holder.Token = token
+	a.Holder.Token, a.Try = token, false
 	mine := lease{
-		hold:    hold,
+		hold:    l.lease,
 		asked:   asked,
 		renew:   func(ctx context.Context) error { _, err := renewLock.Call(ctx, h, a); return err },
 		release: func(ctx context.Context) { release(ctx, token) },
