@@ -47,6 +47,10 @@
 //	})
 //
 // Cancel ends a job, also while it runs. A job that has failed MaxTries times is one of the DeadLetters until Retry or Cancel.
+// SubmitWith adds a job with a priority, or one that is unique by a key. Every adds recurring jobs, once in the whole group:
+//
+//	nightly := collections.Schedule{Name: "nightly", Cron: "0 3 * * *", Zone: "Europe/Berlin"}
+//	err = mails.Every(ctx, group, nightly, func(at time.Time) Mail { return digest(at) })
 //
 // # Types that change
 //

@@ -103,11 +103,35 @@ func jobSamples(m *machine.Machine, of ...any) []sample {
 	}}
 }
 
+// optionSamples returns the rows of priorities, keys and schedules.
+func optionSamples(m *machine.Machine, of ...any) []sample {
+	jobs := NewQueue[string](m, "queue", of...)
+	schedules := mapAt[string, scheduleRow](jobs.q.table, schedulePart)
+	_, facts, _ := strings.Cut(newJobID(2, "key"), "-")
+	id, at := "id-"+facts, time.Unix(1_700_000_000, 5).UTC()
+	row := scheduleRow{Schedule{Cron: "0 3 * * *", Zone: "Europe/Berlin"}.text(), at, time.Hour}
+	return []sample{{
+		"queue", func(tx *machine.Tx) {
+			jobs.q.add(tx, id, job{At: at, Value: []byte{0x61, 'x'}})
+			jobs.q.takeKey(tx, id)
+			schedules.Set(tx, "nightly", row)
+		},
+		func(v machine.View) any {
+			holder, _ := jobs.q.keyHolder(v, newJobID(0, "key"))
+			_, urgent := jobs.q.urgent.Get(v, urgentKey{2, turnKey{at, id}})
+			nightly, _ := schedules.Get(v, "nightly")
+			return []any{holder, urgent, nightly}
+		},
+		[]any{id, true, row},
+	}}
+}
+
 // TestGoldenRows fails if a collection stores other rows than before, or does not read what it stored before.
 // Programs of both versions are members of one group: see internal/engine/state/FORMAT.md.
 func TestGoldenRows(t *testing.T) {
 	checkRows(t, "rows.txt", "The rows of each collection", samples)
 	checkRows(t, "jobs.txt", "The rows with the states of jobs", jobSamples)
+	checkRows(t, "options.txt", "The rows of priorities, keys and schedules", optionSamples)
 }
 
 func checkRows(t *testing.T, path, about string, samples func(m *machine.Machine, of ...any) []sample) {

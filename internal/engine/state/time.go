@@ -60,6 +60,13 @@ func (s *State) LeaderTime() time.Time {
 	return s.clock.fromLeader
 }
 
+// Guessed reports whether this node has not learned the group's time since its start, and takes its wall clock for it.
+func (t *Tx) Guessed() bool {
+	t.state.mu.Lock()
+	defer t.state.mu.Unlock()
+	return t.state.clock.local.IsZero()
+}
+
 // Estimate returns the group's time, in Unix nanoseconds, as the newest entry and the leader told it. Unlike
 // Now, it can go back, and it stands still from the start until one of them has come. Any goroutine may call
 // it.

@@ -3,15 +3,18 @@ package programs
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/collections"
 	"github.com/logmesh/logmesh/machine"
 )
@@ -89,4 +92,44 @@ func TestJobs(t *testing.T) {
 		cancel()
 		workers.Wait()
 	}, service)
+}
+
+// All members run a schedule and add the same unique jobs, while leaders crash. Each time and each key gets one job.
+func TestRecurringAndUniqueJobs(t *testing.T) {
+	m := machine.New("m")
+	ticks, unique := collections.NewQueue[time.Time](m, "ticks"), collections.NewQueue[int](m, "unique")
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, []*machine.Machine{m})
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		var members sync.WaitGroup
+		for _, n := range c.nodes {
+			g := n.group
+			members.Go(func() {
+				err := ticks.Every(ctx, g, collections.Schedule{Name: "tick", Interval: time.Second}, func(at time.Time) time.Time { return at })
+				assert.True(t, errors.Is(err, context.DeadlineExceeded) || errors.Is(err, logmesh.ErrClosed), err)
+			})
+			members.Go(func() {
+				for i := 0; i < 50 && g.Update(ctx, func(tx *machine.Tx) error {
+					unique.SubmitWith(tx, i, collections.JobOptions{Key: fmt.Sprint(i)})
+					return nil
+				}) == nil; i++ {
+					time.Sleep(100 * time.Millisecond) // in a bubble
+				}
+			})
+		}
+		time.Sleep(3 * time.Second) // in a bubble
+		end := c.crash()
+		members.Wait()
+		end()
+		require.NoError(t, c.nodes[0].group.View(t.Context(), func(v machine.View) error {
+			all := slices.Collect(ticks.Unfinished(v))
+			require.GreaterOrEqual(t, len(all), 15)
+			for i, j := range all {
+				require.Equal(t, all[0].Value.Add(time.Duration(i)*time.Second), j.Value)
+			}
+			require.Equal(t, 50, unique.Len(v))
+			return nil
+		}))
+	})
 }
