@@ -173,6 +173,20 @@ func (g *members) useJobs(p, q *process) {
 	}
 }
 
+// useOptions lets a member of today use the options of locks and jobs, while one of a release leads and does the jobs.
+func (g *members) useOptions(now, released *process) {
+	g.t.Helper()
+	do[any](released, "lead")
+	do[any](now, "try "+now.name)
+	for _, text := range []string{"first", "second"} {
+		require.True(g.t, do[bool](now, "urgent "+text), "the key is free")
+		require.False(g.t, do[bool](now, "urgent again"), "the key is taken")
+		require.Equal(g.t, text+" 1", do[string](released, "work"))
+	}
+	do[any](now, "recur for "+released.name)
+	require.Equal(g.t, "for "+released.name+" 1", do[string](released, "work"))
+}
+
 // TestLibrary upgrades a group of programs node by node, from the first release and by way of the second, and lets nodes go
 // back to both. Meanwhile the members use all collections, streams and functions. New members of each version get the
 // state from the others.
@@ -198,6 +212,8 @@ func TestLibrary(t *testing.T) {
 	require.Positive(t, do[int](c, "later"))
 	do[any](a, "lead")
 	require.Positive(t, do[int](c, "later"), "the leader does not have the procedure")
+	g.useOptions(c, a)
+	g.useOptions(c, b)
 	counted := do[int](a, "counted")
 	require.Equal(t, counted+2*1000, do[int](a, "total"), "each addition is applied once")
 	a = g.replace(a, g.now)

@@ -153,6 +153,7 @@ func addMember(t *testing.T, commit, name string) {
 	part, err := os.MkdirTemp(cache, "part-")
 	require.NoError(t, err)
 	require.NoError(t, os.CopyFS(part, os.DirFS("member")))
+	require.NoError(t, os.Remove(filepath.Join(part, "today.go")))
 	if commit == first {
 		require.NoError(t, os.Remove(filepath.Join(part, "second.go")))
 	}
