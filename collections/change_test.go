@@ -69,7 +69,7 @@ func TestProgramWithoutField(t *testing.T) {
 		old.Delete(tx, 2)
 		old.Set(tx, 2, order{"again"}) // a new row
 		room(v1, 1).Set(tx, order{"done"})
-		list.Set(tx, 1, order{"B"})
+		list.Set(tx, 1, order{"b"})
 		list.Insert(tx, 1, order{"x"})
 		list.Delete(tx, 0)
 	})
@@ -82,7 +82,7 @@ func TestProgramWithoutField(t *testing.T) {
 		for _, x := range list2.From(v, 0) {
 			all = append(all, x)
 		}
-		require.Equal(t, []order2{{"x", ""}, {"B", "b"}, {"c", "c"}}, all)
+		require.Equal(t, []order2{{"x", ""}, {"b", "b"}, {"c", "c"}}, all)
 		n := 0
 		for k := range byState.Get(v, "done") {
 			n += k

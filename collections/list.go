@@ -5,11 +5,15 @@ import (
 	"iter"
 	"reflect"
 
+	"github.com/logmesh/logmesh/internal/engine/value"
 	"github.com/logmesh/logmesh/machine"
 )
 
 // A List is a sequence. It is cheap to add elements at the end, and to remove them at the
-// front.
+// front. An empty list has no rows.
+//
+// Fields that T lacks follow an element that one transaction removes and adds again unchanged. If T has a field with the
+// tag logmesh:"id", they follow each element that the transaction has read, also if it is edited.
 type List[T any] struct {
 	ends *Map[bool, ends]
 	rows *Map[int64, T]
@@ -28,6 +32,14 @@ func NewList[T any](m *machine.Machine, name string, of ...any) *List[T] {
 
 func (l *List[T]) bounds(v machine.View) ends { e, _ := l.ends.Get(v, false); return e }
 
+func (l *List[T]) setBounds(tx *machine.Tx, e ends) {
+	if e.First == e.Next {
+		l.ends.Delete(tx, false)
+	} else {
+		l.ends.Set(tx, false, e)
+	}
+}
+
 // at returns the position of element i. It panics if there is no such element.
 func (e ends) at(i int) int64 {
 	if i < 0 || int64(i) >= e.Next-e.First {
@@ -43,19 +55,42 @@ func (l *List[T]) Len(v machine.View) int { e := l.bounds(v); return int(e.Next 
 // to the same list conflict; procedures do not.
 func (l *List[T]) Append(tx *machine.Tx, x T) {
 	e := l.bounds(tx)
-	l.rows.Set(tx, e.Next, x)
+	l.put(tx, e.Next, x, (*value.Elements).Add)
 	e.Next++
 	l.ends.Set(tx, false, e)
 }
 
 // Get returns element i, counting from 0. It panics if i is out of range. It reads two rows.
 func (l *List[T]) Get(v machine.View, i int) T {
-	x, _ := l.rows.Get(v, l.bounds(v).at(i))
+	at := l.bounds(v).at(i)
+	l.see(v, at, false)
+	x, _ := l.rows.Get(v, at)
 	return x
 }
 
 // Set replaces element i. It panics if i is out of range. It reads one row and writes one.
-func (l *List[T]) Set(tx *machine.Tx, i int, x T) { l.rows.Set(tx, l.bounds(tx).at(i), x) }
+//
+// If elements may have fields that T lacks, Set reads two more rows, and an edit keeps these fields. The transaction fails
+// if they could be lost or get to another element: see "Types that change" in the package's comment. Delete and Insert
+// replace an element with a new one.
+func (l *List[T]) Set(tx *machine.Tx, i int, x T) {
+	e := l.bounds(tx)
+	at, t := e.at(i), l.rows.tx(tx)
+	l.put(tx, at, x, func(seen *value.Elements, now []byte) ([]byte, error) {
+		before, _ := t.Get(l.rows.key(at))
+		if t.Exact && value.HasUnknown(l.rows.schema.of, before) {
+			failOlder(t, "%s: a row has fields that this program lacks", l.rows.name)
+		}
+		return seen.Replace(before, now, func() []byte {
+			near := at - 1
+			if at == e.First {
+				near = at + 1
+			}
+			data, _ := t.Get(l.rows.key(near))
+			return data
+		})
+	})
+}
 
 // Insert adds x before element i, or at the end if i is the length. It moves the elements
 // between i and the nearer end: it reads and writes one row for each, and two more.
@@ -74,8 +109,7 @@ func (l *List[T]) Insert(tx *machine.Tx, i int, x T) {
 		e.Next++
 	}
 	l.shift(tx, free, at)
-	l.rows.Delete(tx, at) // the fields of the element that was there are not those of x
-	l.rows.Set(tx, at, x)
+	l.put(tx, at, x, (*value.Elements).Add)
 	l.ends.Set(tx, false, e)
 }
 
@@ -89,9 +123,10 @@ func (l *List[T]) Delete(tx *machine.Tx, i int) {
 		e.Next--
 		last = e.Next
 	}
+	l.see(tx, at, true)
 	l.shift(tx, at, last)
 	l.rows.Delete(tx, last)
-	l.ends.Set(tx, false, e)
+	l.setBounds(tx, e)
 }
 
 // shift moves the elements behind free, up to the position to, by one towards free.
@@ -117,24 +152,85 @@ func (l *List[T]) move(tx *machine.Tx, from, to int64) {
 func (l *List[T]) Pop(tx *machine.Tx) (x T, ok bool) {
 	e := l.bounds(tx)
 	if x, ok = l.rows.Get(tx, e.First); ok {
+		l.see(tx, e.First, true)
 		l.rows.Delete(tx, e.First)
 		e.First++
-		l.ends.Set(tx, false, e)
+		l.setBounds(tx, e)
 	}
 	return x, ok
 }
 
 // Clear removes all elements. It writes two rows.
-func (l *List[T]) Clear(tx *machine.Tx) { l.rows.Clear(tx); l.ends.Delete(tx, false) }
+func (l *List[T]) Clear(tx *machine.Tx) {
+	if seen := l.seen(tx); seen != nil {
+		seen.Clear()
+	}
+	l.rows.Clear(tx)
+	l.ends.Delete(tx, false)
+}
 
 // From iterates over elements and their positions, starting with element i.
 func (l *List[T]) From(v machine.View, i int) iter.Seq2[int, T] {
 	return func(yield func(int, T) bool) {
 		e := l.bounds(v)
-		for k, x := range l.rows.From(v, e.First+min(int64(max(i, 0)), e.Next-e.First)) {
-			if !yield(int(k-e.First), x) {
-				return
+		t, seen := l.rows.tx(v), l.seen(v)
+		from := e.First + min(int64(max(i, 0)), e.Next-e.First)
+		t.Scan(l.rows.key(from), l.rows.key(e.Next), false, func(key string, data []byte) bool { // deleted rows may follow
+			if seen != nil {
+				seen.See(data, false)
 			}
+			return yield(int(l.rows.parse(t, key)-e.First), l.rows.decode(t, key, data))
+		})
+	}
+}
+
+// seen returns what a transaction has seen of the list. It returns nil in a View, and if T has all fields of the rows.
+func (l *List[T]) seen(v machine.View) *value.Elements {
+	if _, writes := v.(*machine.Tx); !writes {
+		return nil
+	}
+	t, d := l.rows.tx(v), l.rows.schema
+	d.once.Do(d.find)
+	stored, ok := t.Schema(d.row)
+	if !ok || stored == d.text {
+		return nil
+	}
+	if c := d.compare(t, stored); !c.Lacks && c.Changed == "" {
+		return nil
+	}
+	key := l.rows.from + d.text // one transaction may use the list with two types
+	seen, ok := t.Lists[key].(*value.Elements)
+	if !ok {
+		if seen = value.NewElements(d.of); t.Lists == nil {
+			t.Lists = map[string]any{}
+		}
+		t.Lists[key] = seen
+	}
+	return seen
+}
+
+// see notes that the transaction reads or removes the element at a position.
+func (l *List[T]) see(v machine.View, at int64, removed bool) {
+	if seen := l.seen(v); seen != nil {
+		data, _ := l.rows.tx(v).Get(l.rows.key(at))
+		seen.See(data, removed)
+	}
+}
+
+// put writes x at a position. keep adds the fields that T lacks, if rows may have such fields.
+func (l *List[T]) put(tx *machine.Tx, at int64, x T, keep func(*value.Elements, []byte) ([]byte, error)) {
+	t := l.rows.tx(tx)
+	t.Step()
+	data, err := value.Encode(x)
+	if err != nil {
+		fail(t, "%s: row %v: %w", l.rows.name, at, err)
+	}
+	l.rows.schema.reconcile(t, func() bool { return l.rows.empty(t) })
+	if seen := l.seen(tx); seen != nil {
+		if data, err = keep(seen, data); err != nil {
+			failOlder(t, "%s: keep the fields that this program lacks: %w", l.rows.name, err)
 		}
 	}
+	t.Set(l.rows.key(at), data, 0)
+	t.Done()
 }

@@ -12,12 +12,16 @@ import (
 type field struct {
 	name   string
 	number bool // the name is a number in CBOR
+	id     bool // it has the tag logmesh:"id"
 	typ    reflect.Type
 }
 
 // key returns the field's name as it is decoded into an any.
 func (f *field) key() any {
-	if n, err := strconv.ParseInt(f.name, 10, 64); f.number && err == nil {
+	if !f.number {
+		return f.name
+	}
+	if n, err := strconv.ParseInt(f.name, 10, 64); err == nil {
 		if n >= 0 {
 			return uint64(n)
 		}
@@ -57,6 +61,19 @@ func tagOf(f reflect.StructField) string {
 	return f.Tag.Get("json")
 }
 
+// isID reports whether a field of t identifies its struct. It fails for a tag that would have no effect.
+func isID(t reflect.Type, f reflect.StructField) (bool, error) {
+	switch tag := f.Tag.Get("logmesh"); {
+	case tag == "":
+		return false, nil
+	case tag != "id":
+		return false, fmt.Errorf(`the field %s of %v has the tag logmesh:%q: the only one is logmesh:"id"`, f.Name, t, tag)
+	case !f.IsExported() || tagOf(f) == "-" || f.Anonymous && indirect(f.Type).Kind() == reflect.Struct:
+		return false, fmt.Errorf(`the field %s of %v has the tag logmesh:"id": give it to a field that is stored, and is no embedded struct`, f.Name, t)
+	}
+	return true, nil
+}
+
 // isArray reports whether CBOR encodes the fields of a struct without their names.
 func isArray(t reflect.Type) bool {
 	f, _ := t.FieldByName("_")
@@ -88,6 +105,10 @@ func (c *fieldCollector) add(t reflect.Type, path string) error {
 	}
 	c.inside[t] = true
 	for f := range t.Fields() {
+		id, err := isID(t, f)
+		if err != nil {
+			return err
+		}
 		if !f.IsExported() && !f.Anonymous {
 			continue
 		}
@@ -123,7 +144,7 @@ func (c *fieldCollector) add(t reflect.Type, path string) error {
 			return fmt.Errorf("the fields %s and %s of %v have one name in CBOR, %s, so that one would be lost: give one another cbor tag", other, path+f.Name, c.of, name)
 		}
 		c.from[name] = path + f.Name
-		c.fields = append(c.fields, field{name, strings.Contains(","+options+",", ",keyasint,"), f.Type})
+		c.fields = append(c.fields, field{name, strings.Contains(","+options+",", ",keyasint,"), id, f.Type})
 	}
 	return nil
 }

@@ -1,19 +1,24 @@
 package value
 
 import (
+	"bytes"
+	"errors"
+	"fmt"
 	"reflect"
 	"slices"
-
-	"github.com/fxamacker/cbor/v2"
 )
 
 // Keep returns the encoded value now, of type t, with the fields of before that t lacks. So a program can
-// replace a row whose fields it does not know all. Elements of a list keep theirs if the list has as many
-// elements as before, or if nothing else in them has changed.
-func Keep(t reflect.Type, before, now []byte) ([]byte, error) {
-	var m merger
-	data := m.merge(t, before, now)
-	return data, m.err
+// replace a row whose fields it does not know all.
+//
+// The fields of a struct stay with its name, and those of a map's value with its key. Those of a list's element follow the
+// element: see pair. A struct with another id inherits nothing. Keep fails if it cannot tell to which element fields belong.
+func Keep(t reflect.Type, before, now []byte) (data []byte, err error) {
+	defer recovered(&err, "encode")
+	if !hasFields(t, before) {
+		return now, nil
+	}
+	return merge(t, before, now)
 }
 
 // HasUnknown reports whether an encoded value has fields that t lacks.
@@ -21,96 +26,118 @@ func HasUnknown(t reflect.Type, data []byte) bool {
 	return strict.Unmarshal(data, reflect.New(t).Interface()) != nil && lenient.Unmarshal(data, reflect.New(t).Interface()) == nil
 }
 
-type merger struct{ err error }
-
-// encode returns the encoding of parts, or now after an error.
-func (m *merger) encode(parts any, now []byte) []byte {
-	data, err := plain.Marshal(parts)
-	if err != nil {
-		m.err = err
-		return now
+// hasFields is like HasUnknown, but also for a value that cannot be read as a t.
+func hasFields(t reflect.Type, data []byte) bool {
+	if lenient.Wellformed(data) != nil {
+		return false
 	}
-	return data
+	u, _ := unknownOf(t, data)
+	return u != noFields
 }
 
-func (m *merger) merge(t reflect.Type, before, now cbor.RawMessage) cbor.RawMessage {
+func merge(t reflect.Type, before, now []byte) ([]byte, error) {
 	t = indirect(t)
-	if slices.Equal(before, now) || t == timeType || selfEncoded(t) {
-		return now
+	s := layoutOf(t, before)
+	if s == opaque || s != layoutOf(t, now) || bytes.Equal(before, now) || idOf(t, before) != idOf(t, now) {
+		return now, nil
 	}
-	switch t.Kind() {
-	case reflect.Struct, reflect.Map:
-		return m.object(t, before, now)
-	case reflect.Slice, reflect.Array:
-		return m.list(t, before, now)
+	switch s {
+	case structLayout:
+		return mergeStruct(t, before, now)
+	case tupleLayout:
+		return mergeTuple(t, before, now)
+	case mapLayout:
+		return mergeMap(t, before, now)
+	default:
+		return mergeList(t, before, now)
 	}
-	return now
 }
 
-func (m *merger) object(t reflect.Type, before, now cbor.RawMessage) cbor.RawMessage {
-	var old, parts map[any]cbor.RawMessage
-	if lenient.Unmarshal(before, &old) != nil || lenient.Unmarshal(now, &parts) != nil || parts == nil {
-		return now // one of them is null, or an array
+func mergeStruct(t reflect.Type, before, now []byte) ([]byte, error) {
+	var items [][]byte
+	for pair := range slices.Chunk(itemsOf(before), 2) {
+		// A key that is no text or integer would make the row unreadable.
+		if major := pair[0][0] >> 5; (major == majorText || major <= majorNegative) && fieldOf(t, pair[0]) == nil {
+			items = append(items, pair...)
+		}
 	}
-	for name, data := range old {
-		if t.Kind() == reflect.Map {
-			if part, has := parts[name]; has {
-				parts[name] = m.merge(t.Elem(), data, part)
+	old := valuesOf(t, before)
+	for i, part := range valuesOf(t, now) {
+		f := &infoOf(t).fields[i]
+		if old[i] != nil && part == nil && hasFields(f.typ, old[i]) { // left out, because it is zero
+			zero := []byte(knownOf(f.typ, nil))
+			kept, err := merge(f.typ, old[i], zero)
+			if err != nil {
+				return nil, inPart(f.name, err)
 			}
-			continue
+			if !bytes.Equal(kept, zero) {
+				part = kept
+			}
+		} else if old[i] != nil && part != nil {
+			var err error
+			if part, err = merge(f.typ, old[i], part); err != nil {
+				return nil, inPart(f.name, err)
+			}
 		}
-		f := infoOf(t).field(name)
-		if f == nil {
-			parts[name] = data
-			continue
-		}
-		part, has := parts[f.key()]
-		if !has && f.typ.Kind() == reflect.Struct && f.typ != timeType && !selfEncoded(f.typ) { // left out, because it is zero
-			part = emptyMap
-		}
-		if part = m.merge(f.typ, data, part); len(part) > 0 && (has || len(part) > 1) {
-			parts[f.key()] = part
+		if part != nil {
+			items = append(items, must(plain.Marshal(f.key())), part)
 		}
 	}
-	return m.encode(parts, now)
+	return mapOf(items), nil
 }
 
-var emptyMap = cbor.RawMessage{0xa0}
-
-func (m *merger) list(t reflect.Type, before, now cbor.RawMessage) cbor.RawMessage {
-	var old, parts []cbor.RawMessage
-	if t.Elem().Kind() == reflect.Uint8 || lenient.Unmarshal(before, &old) != nil || lenient.Unmarshal(now, &parts) != nil || parts == nil {
-		return now
-	}
-	known := make([]string, len(old)) // what the program knows of the old elements
-	for i, data := range old {
-		known[i] = knownOf(t.Elem(), data)
-	}
-	from := make([]int, len(parts)) // the old element of each part; -1: none
-	for i, data := range parts {
-		part := knownOf(t.Elem(), data) // data can have marked times, and the old element others
-		from[i] = slices.Index(known, part)
-		if i < len(known) && known[i] == part {
-			from[i] = i
-		}
-		if from[i] >= 0 {
-			parts[i], known[from[i]] = old[from[i]], ""
+func mergeTuple(t reflect.Type, before, now []byte) (_ []byte, err error) {
+	items := itemsOf(now)
+	for i, old := range itemsOf(before) {
+		f := &infoOf(t).fields[i]
+		if items[i], err = merge(f.typ, old, items[i]); err != nil {
+			return nil, inPart(f.name, err)
 		}
 	}
-	for i, part := range parts {
-		if from[i] < 0 && len(old) == len(parts) && !slices.Contains(from, i) {
-			parts[i] = m.merge(t.Elem(), old[i], part)
-		}
-	}
-	return m.encode(parts, now)
+	return arrayOf(items), nil
 }
 
-// knownOf returns the encoding of what a program with the type t knows of a value.
-func knownOf(t reflect.Type, data []byte) string {
-	x := reflect.New(t)
-	if lenient.Unmarshal(data, x.Interface()) != nil {
-		return string(data)
+func mergeMap(t reflect.Type, before, now []byte) (_ []byte, err error) {
+	if !hasFields(t, before) {
+		return now, nil
 	}
-	part, _ := plain.Marshal(x.Interface())
-	return string(part)
+	old := map[string][][]byte{}
+	for pair := range slices.Chunk(itemsOf(before), 2) {
+		key := knownOf(t.Key(), pair[0])
+		old[key] = append(old[key], pair...)
+	}
+	items := itemsOf(now)
+	for pair := range slices.Chunk(items, 2) {
+		from := old[knownOf(t.Key(), pair[0])]
+		if from == nil {
+			continue
+		}
+		if len(from) > 2 && indirect(t.Key()).Kind() == reflect.Struct {
+			return nil, errors.New("two keys of a map differ only in such fields: write the row with a program that has them")
+		}
+		pair[0] = from[0]
+		if pair[1], err = merge(t.Elem(), from[1], pair[1]); err != nil {
+			name, _ := anything.name(pair[0])
+			return nil, inPart(name, err)
+		}
+	}
+	return mapOf(items), nil
+}
+
+func mergeList(t reflect.Type, before, now []byte) ([]byte, error) {
+	if !hasFields(t, before) {
+		return now, nil
+	}
+	old, parts := elementsOf(t.Elem(), itemsOf(before)), elementsOf(t.Elem(), itemsOf(now))
+	if doubt, err := pair(t.Elem(), old, parts); err != nil {
+		return nil, inPart(fmt.Sprint("element ", doubt.index), err)
+	}
+	items := make([][]byte, len(parts))
+	for i, e := range parts {
+		var err error
+		if items[i], err = e.inherit(t.Elem(), e.other); err != nil {
+			return nil, inPart(fmt.Sprint("element ", i), err)
+		}
+	}
+	return arrayOf(items), nil
 }
