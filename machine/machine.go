@@ -162,18 +162,23 @@ func Define[A, R any](m *Machine, name string, f func(tx *Tx, argument A) (R, er
 		panic(fmt.Sprintf("machine %s: procedure %s is defined twice", m.name, name))
 	}
 	m.types[name] = [2]reflect.Type{reflect.TypeFor[A](), reflect.TypeFor[R]()}
+	run := func(tx *Tx, data []byte) ([]byte, error) {
+		var argument A
+		if err := value.Decode(data, &argument); err != nil {
+			return nil, fmt.Errorf("%w: %w", state.ErrOlder, err)
+		}
+		r, err := f(tx, argument)
+		if err != nil {
+			return nil, err
+		}
+		return value.Encode(r)
+	}
 	m.procedures[name] = func(tx *state.Tx, data []byte) (result state.Result, answer []byte) {
-		err := state.Protect(func() error {
-			var argument A
-			if err := value.Decode(data, &argument); err != nil {
-				return fmt.Errorf("%w: %w", state.ErrOlder, err)
-			}
-			r, err := f(&Tx{view{tx}}, argument)
-			if err != nil {
+		err := state.Protect(func() (err error) {
+			if answer, err = runCall(&Tx{view{tx}}, data, run); err != nil {
 				return err
 			}
-			answer, err = value.Encode(r)
-			return cmp.Or(err, tx.Finish())
+			return tx.Finish()
 		})
 		switch {
 		case err == nil:

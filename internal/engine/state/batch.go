@@ -222,7 +222,9 @@ func (b *Batch) request(j *job) bool {
 	if b.abandoned {
 		return false
 	}
-	b.tx = nil
+	if b.tx = nil; tx.Lacks {
+		b.lacks = j.from
+	}
 	e := Entry{Result: result, Answer: answer}
 	if result == ResultOK {
 		e.Writes = expireAt(tx.writes(), b.now, &b.calendar)

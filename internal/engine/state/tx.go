@@ -29,6 +29,8 @@ type Tx struct {
 
 	// Exact makes reads fail with ErrOlder if a row has fields that the program lacks. It is set for procedures on the leader.
 	Exact bool
+	// Lacks is set by a procedure that needs a part of the caller's program which the leader lacks. See Batch.Lacks.
+	Lacks bool
 
 	// Spare is added to MaxWrites, for records beside a row of the largest size. It is at most MaxSpare.
 	Spare int

@@ -61,9 +61,8 @@ func (s *Server) call(r *http.Request, body []byte) (any, error) {
 	if id == "" {
 		result, err = machine.CallLocal(r.Context(), host, name, argument)
 	} else {
-		result, err = s.once(r.Context(), id, sha256.Sum256(append([]byte(name+"\n"), argument...)), func(tx *machine.Tx) ([]byte, error) {
-			return machine.RunLocal(tx, name, argument)
-		})
+		hash := sha256.Sum256(append([]byte(name+"\n"), argument...))
+		result, err = groupStore{host}.once(r.Context(), &kv.Request{ID: id, Hash: hash[:], Procedure: name, Argument: argument}, nil, nil)
 	}
 	done, err := groupStore{host}.written(r.Context(), false, err)
 	if err != nil {

@@ -106,7 +106,7 @@ func TestConditionsAgainstOtherWrites(t *testing.T) {
 	require.NoError(t, err)
 	writes := 0
 	b.store.Before(func(ctx context.Context, method, key string) error {
-		if method != "swap" || writes == 3 {
+		if method != "swap" {
 			return nil
 		}
 		writes++
@@ -115,8 +115,7 @@ func TestConditionsAgainstOtherWrites(t *testing.T) {
 	})
 	status, body, _ := b.send(t, "PUT", "/v1/kv/k", "new", "If-Match", "*")
 	require.Equal(t, 200, status, body)
-	require.Equal(t, 3, writes)
-	writes = 0
+	require.Equal(t, 1, writes, "the request is not tried again")
 	status, _, _ = b.send(t, "PUT", "/v1/kv/k", "newer", "If-Match", api.ETag([]byte("new")))
 	require.Equal(t, 412, status)
 }

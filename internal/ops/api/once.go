@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -9,9 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
 
+	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/internal/ops/kv"
 	"github.com/logmesh/logmesh/machine"
 )
@@ -30,46 +29,39 @@ func requestID(r *http.Request) (string, error) {
 	return id, nil
 }
 
-// once runs f in a transaction, and returns its result. request is a hash that tells the request from others.
+// once carries out a request, and returns its result. The leader runs it, so that requests for the same rows do not
+// conflict. If the leader cannot, or if local is not nil, this node runs it in an Update: local then takes the place of q.Run.
+// failure returns the error for a condition that does not hold.
 //
-// If the request has an id, the transaction also writes a row with the answer, and f does not run if there is such a row.
+// If the request has an id, its transaction also writes a row with the answer, and a repeat returns that answer.
 // A failure that says that nothing was changed gets a row, too: otherwise a late repeat could succeed after the client
 // has seen the failure.
-func (s *Server) once(ctx context.Context, id string, request [sha256.Size]byte, f func(*machine.Tx) (result []byte, err error)) ([]byte, error) {
-	var a kv.Answer
-	attempt := func(f func(*machine.Tx) (kv.Answer, error)) error {
-		return s.node.Tables.Update(ctx, func(tx *machine.Tx) (err error) {
-			if id == "" {
-				a, err = f(tx)
-				return err
-			}
-			known, ok := kv.AnswerTo(tx, id)
-			switch {
-			case ok && !bytes.Equal(known.Request, request[:]):
-				return fail(CodeBadRequest, "use a new one for each request", "the %s %q was used for another request", requestHeader, id)
-			case ok:
-				a = known
-				return nil
-			}
-			if a, err = f(tx); err == nil {
-				a.Request = request[:]
-				kv.KeepAnswer(tx, id, a)
-			}
-			return err
-		})
+func (s groupStore) once(ctx context.Context, q *kv.Request, local func(*machine.Tx) (kv.Answer, error), failure func(condition int) error) ([]byte, error) {
+	a, err := kv.Answer{}, kv.ErrNeedsUpdate
+	if local == nil {
+		local = q.Run
+		a, err = s.send(ctx, q)
 	}
-	err := attempt(func(tx *machine.Tx) (a kv.Answer, err error) {
-		a.Result, err = f(tx)
-		return a, err
-	})
-	if id != "" && (errors.As(err, new(*machine.RejectedError)) || errors.Is(err, &Error{Code: CodePrecondition})) {
-		failure, _ := json.Marshal(asError(err)) // three strings can always be encoded
-		err = attempt(func(*machine.Tx) (kv.Answer, error) { return kv.Answer{Failure: failure}, nil })
+	if errors.Is(err, kv.ErrNeedsUpdate) {
+		a, err = s.update(ctx, q, local)
 	}
-	if err != nil {
+	for i := 0; err != nil && q.Change != nil && i < len(q.Change.If); i++ {
+		if errors.Is(err, kv.ConditionError(i)) {
+			err = failure(i)
+			break
+		}
+	}
+	unchanged := errors.As(err, new(*machine.RejectedError)) || errors.Is(err, &Error{Code: CodePrecondition}) || errors.Is(err, machine.ErrTooLarge)
+	if q.ID != "" && unchanged && !errors.Is(err, kv.ErrReused) {
+		text, _ := json.Marshal(asError(err)) // three strings can always be encoded
+		a, err = s.update(ctx, q, func(*machine.Tx) (kv.Answer, error) { return kv.Answer{Failure: text}, nil })
+	}
+	switch {
+	case errors.Is(err, kv.ErrReused):
+		return nil, fail(CodeBadRequest, "use a new one for each request", "the %s %q was used for another request", requestHeader, q.ID)
+	case err != nil:
 		return nil, err
-	}
-	if len(a.Failure) > 0 {
+	case len(a.Failure) > 0:
 		e := &Error{}
 		if err := json.Unmarshal(a.Failure, e); err != nil {
 			return nil, err
@@ -79,45 +71,63 @@ func (s *Server) once(ctx context.Context, id string, request [sha256.Size]byte,
 	return a.Result, nil
 }
 
+// send carries out a request on the leader. The error is kv.ErrNeedsUpdate if an Update may do better.
+func (s groupStore) send(ctx context.Context, q *kv.Request) (a kv.Answer, err error) {
+	a.Result, err = q.Send(ctx, s.host)
+	switch {
+	case errors.As(err, new(*logmesh.UnknownOutcomeError)):
+	case ctx.Err() == nil && (errors.As(err, new(*logmesh.DiskFullError)) || errors.As(err, new(*logmesh.DeniedError))):
+		return a, kv.ErrNeedsUpdate // an Update needs no entry for a repeat, nor to learn that the leader is of a release
+	case err == nil && q.ID != "":
+		if a, err = q.Kept(ctx, s.host); err != nil {
+			err = &logmesh.UnknownOutcomeError{Cause: err}
+		}
+	}
+	return a, err
+}
+
+// update runs f in an Update, unless the request has a kept answer.
+func (s groupStore) update(ctx context.Context, q *kv.Request, f func(*machine.Tx) (kv.Answer, error)) (a kv.Answer, err error) {
+	err = s.host.Update(ctx, func(tx *machine.Tx) (err error) {
+		a, err = q.Once(tx, func() (kv.Answer, error) { return f(tx) })
+		return err
+	})
+	return a, err
+}
+
 // hashOf returns a hash of the parts of a request.
-func hashOf(parts ...[]byte) [sha256.Size]byte {
+func hashOf(parts ...[]byte) []byte {
 	h := sha256.New()
 	for _, part := range parts {
 		h.Write(binary.BigEndian.AppendUint64(nil, uint64(len(part))))
 		h.Write(part)
 	}
-	return [sha256.Size]byte(h.Sum(nil))
+	return h.Sum(nil)
 }
 
-// writeOnce is like writeIf, for a request with an id.
-func (s *Server) writeOnce(ctx context.Context, id, key string, c conditions, value []byte) (Written, error) {
-	request := hashOf(fmt.Appendf(nil, "key %q %q %q delete %t", key, c.match, c.noneMatch, value == nil), value)
-	existed, err := s.once(ctx, id, request, func(tx *machine.Tx) (existed []byte, err error) {
-		var now Value
-		if now.Data, now.Found = kv.Get(tx, key); !c.matched(now) || !c.noneMatched(now) {
-			return nil, ErrSwapped(key)
-		}
-		if value == nil {
-			kv.Remove(tx, key)
-		} else {
-			kv.Set(tx, key, value, 0)
-		}
-		return strconv.AppendBool(nil, now.Found), nil
-	})
-	return groupStore{s.node.Tables}.written(ctx, string(existed) == "true", err)
+// writeIf sets the value of the condition's key, or deletes it if value is nil, if the condition holds. id may be empty.
+func (s groupStore) writeIf(ctx context.Context, id string, c kv.Condition, value []byte) (Written, error) {
+	q := &kv.Request{ID: id, Change: &kv.Change{If: []kv.Condition{c}}}
+	if id != "" {
+		q.Hash = hashOf(fmt.Appendf(nil, "key %q %q %q delete %t", c.Key, c.Match, c.NoneMatch, value == nil), value)
+	}
+	if value == nil {
+		q.Change.Delete = []string{c.Key}
+	} else {
+		q.Change.Set = []kv.Setting{{Key: c.Key, Value: value}}
+	}
+	existed, err := s.once(ctx, q, nil, func(int) error { return ErrSwapped(c.Key) })
+	return s.written(ctx, string(existed) == "true", err)
 }
 
-// putAllOnce is like Store.PutAll, for a request with an id.
-func (s *Server) putAllOnce(ctx context.Context, id string, items []Item) (Written, error) {
-	parts := [][]byte{[]byte("items")}
+// putAllOnce is like PutAll, for a request with an id.
+func (s groupStore) putAllOnce(ctx context.Context, id string, items []Item) (Written, error) {
+	parts, change := [][]byte{[]byte("items")}, &kv.Change{}
 	for _, item := range items {
 		parts = append(parts, []byte(item.Key), item.Value)
+		change.Set = append(change.Set, kv.Setting{Key: item.Key, Value: item.Value})
 	}
-	_, err := s.once(ctx, id, hashOf(parts...), func(tx *machine.Tx) ([]byte, error) {
-		for _, item := range items {
-			kv.Set(tx, item.Key, item.Value, 0)
-		}
-		return nil, nil
-	})
-	return groupStore{s.node.Tables}.written(ctx, false, err)
+	q := &kv.Request{ID: id, Hash: hashOf(parts...), Change: change}
+	_, err := s.once(ctx, q, q.Run, nil) // it reads no key, so it cannot conflict
+	return s.written(ctx, false, err)
 }

@@ -50,7 +50,7 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request, key string) error {
 	if err != nil {
 		return err
 	}
-	c, err := conditionsOf(r)
+	c, err := conditionOf(r, key)
 	if err != nil {
 		return err
 	}
@@ -65,11 +65,11 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request, key string) error {
 	if !v.Found {
 		return fail(CodeNotFound, "", "no value under %q", key)
 	}
-	if !c.matched(v) {
+	if !c.Matched(v.Data, v.Found) {
 		return ErrSwapped(key)
 	}
 	w.Header().Set("ETag", ETag(v.Data))
-	if !c.noneMatched(v) {
+	if !c.NoneMatched(v.Data, v.Found) {
 		w.WriteHeader(http.StatusNotModified)
 		return nil
 	}
@@ -83,7 +83,7 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request, key string) error {
 
 // write sets the value of a key, or deletes it if value is nil.
 func (s *Server) write(w http.ResponseWriter, r *http.Request, key string, value []byte) error {
-	c, err := conditionsOf(r)
+	c, err := conditionOf(r, key)
 	if err != nil {
 		return err
 	}
@@ -94,9 +94,9 @@ func (s *Server) write(w http.ResponseWriter, r *http.Request, key string, value
 	var done Written
 	switch {
 	case id != "":
-		done, err = s.writeOnce(r.Context(), id, key, c, value)
-	case c.sent():
-		done, err = s.writeIf(r.Context(), key, c, value)
+		done, err = groupStore{s.node.Tables}.writeIf(r.Context(), id, c, value)
+	case c.Match != nil || c.NoneMatch != nil:
+		done, err = s.node.Store.Swap(r.Context(), key, Swap{New: value, condition: &c})
 	case value == nil:
 		done, err = s.node.Store.Delete(r.Context(), key)
 	default:
@@ -184,7 +184,7 @@ func (s *Server) putAll(r *http.Request, body []byte) (any, error) {
 		return nil, err
 	}
 	if id != "" {
-		return s.putAllOnce(r.Context(), id, all.Items)
+		return groupStore{s.node.Tables}.putAllOnce(r.Context(), id, all.Items)
 	}
 	return s.node.Store.PutAll(r.Context(), all.Items)
 }

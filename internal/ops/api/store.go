@@ -2,9 +2,6 @@ package api
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"errors"
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
@@ -58,7 +55,11 @@ type Written struct {
 }
 
 // Swap is a compare-and-swap: nil means no value, an empty slice an empty value.
-type Swap struct{ Old, New []byte }
+type Swap struct {
+	Old, New []byte
+
+	condition *kv.Condition // the server sets it in place of Old
+}
 
 // ScanQuery asks for a page of keys in byte order.
 type ScanQuery struct {
@@ -83,10 +84,7 @@ type Item struct {
 }
 
 // ETag is the entity tag of a value.
-func ETag(value []byte) string {
-	sum := sha256.Sum256(value)
-	return `"` + hex.EncodeToString(sum[:]) + `"`
-}
+func ETag(value []byte) string { return kv.ETag(value) }
 
 // groupStore is the Store of a group: the table of package kv.
 type groupStore struct{ host machine.Host }
@@ -133,11 +131,16 @@ func (s groupStore) Delete(ctx context.Context, key string) (Written, error) {
 }
 
 func (s groupStore) Swap(ctx context.Context, key string, swap Swap) (Written, error) {
-	err := kv.Swap(ctx, s.host, key, swap.Old, swap.New)
-	if errors.Is(err, kv.ErrSwapped) {
-		return Written{}, ErrSwapped(key)
+	c := kv.Condition{Key: key}
+	switch {
+	case swap.condition != nil:
+		c = *swap.condition
+	case swap.Old == nil:
+		c.NoneMatch = []string{"*"}
+	default:
+		c.Match = []string{ETag(swap.Old)}
 	}
-	return s.written(ctx, swap.Old != nil, err)
+	return s.writeIf(ctx, "", c, swap.New)
 }
 
 func (s groupStore) written(ctx context.Context, existed bool, err error) (Written, error) {

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"net/http"
@@ -51,22 +50,33 @@ func (c *Condition) check() error {
 	return CheckKey(c.Key)
 }
 
-func (c *Condition) holds(v machine.View) bool {
-	data, ok := kv.Get(v, c.Key)
+// onValue returns the part of the condition that is about the key's value.
+func (c *Condition) onValue() kv.Condition {
+	on := kv.Condition{Key: c.Key}
 	switch {
-	case c.UnchangedSince != 0:
-		rows, err := tables.Open(v, tables.KeyValue, "")
-		if err != nil || c.UnchangedSince > v.Index() { // such an index is of another log
-			return false
-		}
-		keys, known, err := rows.Changes(v, tables.Selection{Key: c.Key}, c.UnchangedSince, "")
-		return err == nil && known && len(keys) == 0
+	case c.Exists != nil && *c.Exists:
+		on.Match = []string{"*"}
 	case c.Exists != nil:
-		return ok == *c.Exists
+		on.NoneMatch = []string{"*"}
 	case c.Value != nil:
-		return ok && bytes.Equal(data, c.Value)
+		on.Match = []string{ETag(c.Value)}
+	case c.ETag == "*":
+		on.Match = []string{`"*"`} // only a header has a wildcard
+	case c.ETag != "":
+		on.Match = []string{c.ETag}
 	}
-	return ok && ETag(data) == c.ETag
+	return on
+}
+
+// unchanged reports whether the key was not written after the index UnchangedSince.
+func (c *Condition) unchanged(v machine.View) bool {
+	kv.Get(v, c.Key) // so a later write is a conflict
+	rows, err := tables.Open(v, tables.KeyValue, "")
+	if err != nil || c.UnchangedSince > v.Index() { // such an index is of another log
+		return false
+	}
+	keys, known, err := rows.Changes(v, tables.Selection{Key: c.Key}, c.UnchangedSince, "")
+	return err == nil && known && len(keys) == 0
 }
 
 // failure returns the error for a condition that does not hold.
@@ -141,23 +151,38 @@ func (s *Server) transaction(r *http.Request, body []byte) (any, error) {
 			return nil, err
 		}
 	}
-	request, err := json.Marshal(t)
-	if err != nil {
-		return nil, err
+	q := &kv.Request{ID: id, Change: t.change()}
+	if id != "" {
+		request, err := json.Marshal(t)
+		if err != nil {
+			return nil, err
+		}
+		hash := sha256.Sum256(request)
+		q.Hash = hash[:]
 	}
-	_, err = s.once(r.Context(), id, sha256.Sum256(request), func(tx *machine.Tx) ([]byte, error) {
-		for i := range t.If {
-			if !t.If[i].holds(tx) {
-				return nil, t.If[i].failure()
+	// A transaction without conditions cannot conflict. The changes after an index are known to this node.
+	var local func(*machine.Tx) (kv.Answer, error)
+	if len(t.If) == 0 || slices.ContainsFunc(t.If, func(c Condition) bool { return c.UnchangedSince != 0 }) {
+		local = func(tx *machine.Tx) (kv.Answer, error) {
+			if i := slices.IndexFunc(t.If, func(c Condition) bool { return c.UnchangedSince != 0 && !c.unchanged(tx) }); i >= 0 {
+				return kv.Answer{}, kv.ConditionError(i)
 			}
+			return q.Run(tx)
 		}
-		for _, x := range t.Set {
-			kv.Set(tx, x.Key, x.Value, time.Duration(x.For))
-		}
-		for _, key := range t.Delete {
-			kv.Remove(tx, key)
-		}
-		return nil, nil
-	})
-	return groupStore{s.node.Tables}.written(r.Context(), false, err)
+	}
+	store := groupStore{s.node.Tables}
+	_, err = store.once(r.Context(), q, local, func(i int) error { return t.If[i].failure() })
+	return store.written(r.Context(), false, err)
+}
+
+// change returns the transaction without its conditions on indexes.
+func (t *Transaction) change() *kv.Change {
+	c := &kv.Change{Delete: t.Delete, Set: make([]kv.Setting, len(t.Set))}
+	for i := range t.If {
+		c.If = append(c.If, t.If[i].onValue())
+	}
+	for i, x := range t.Set {
+		c.Set[i] = kv.Setting{Key: x.Key, Value: x.Value, For: time.Duration(x.For)}
+	}
+	return c
 }

@@ -3,7 +3,6 @@ package kv
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"time"
 
@@ -46,25 +45,6 @@ func Delete(ctx context.Context, h machine.Host, key string) (existed bool, err 
 	return remove.Call(ctx, h, key)
 }
 
-// ErrSwapped says that a key does not have the expected value.
-var ErrSwapped = errors.New("the key has another value")
-
-// Swap changes the value of a key from before to now. Nil means no value.
-func Swap(ctx context.Context, h machine.Host, key string, before, now []byte) error {
-	return h.Update(ctx, func(tx *machine.Tx) error {
-		value, ok := rows.Get(tx, key)
-		if ok != (before != nil) || string(value) != string(before) {
-			return ErrSwapped
-		}
-		if now == nil {
-			rows.Delete(tx, key)
-		} else {
-			rows.Set(tx, key, now)
-		}
-		return nil
-	})
-}
-
 // PutAll sets keys in one transaction.
 func PutAll(ctx context.Context, h machine.Host, pairs []Pair) error {
 	return h.Update(ctx, func(tx *machine.Tx) error {
@@ -83,9 +63,6 @@ func Set(tx *machine.Tx, key string, value []byte, lasts time.Duration) {
 		rows.SetFor(tx, key, value, lasts)
 	}
 }
-
-// Remove deletes a key.
-func Remove(tx *machine.Tx, key string) { rows.Delete(tx, key) }
 
 // Get returns the value of a key.
 func Get(v machine.View, key string) (value []byte, ok bool) { return rows.Get(v, key) }

@@ -37,7 +37,7 @@ var layers = []layer{
 	{"mesh", []string{"codec", "status", "internal/engine/value"}},
 	{"mesh/meshtest", []string{"codec", "internal/engine/pipe", "mesh"}},
 	{"collections", []string{"codec", "internal/engine/state", "internal/engine/value", "machine"}},
-	{"internal/ops/kv", []string{"codec", "collections", "machine"}},
+	{"internal/ops/kv", []string{"codec", "collections", "machine", "internal/engine/state", "internal/engine/value"}},
 	{"internal/ops/tables", []string{"codec", "internal/engine/state", "internal/engine/value", "machine"}},
 	{"internal/engine/openfiles", nil},
 	{"internal/engine/ledger", []string{"codec", "internal/engine/database", "internal/engine/memory", "internal/engine/openfiles"}},
