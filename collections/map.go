@@ -1,6 +1,7 @@
 package collections
 
 import (
+	"fmt"
 	"iter"
 	"reflect"
 	"time"
@@ -17,8 +18,8 @@ type Map[K comparable, V any] struct {
 	from, to string     // the range of its rows
 	schema   *rowSchema // nil: the rows are those of another collection
 
-	indexes []func(tx *machine.Tx, k K, before, now *V, d time.Duration)
-	cleared []func(tx *machine.Tx)
+	machine *machine.Machine // nil: the rows are those of another collection
+	indexes []*index[K, V]
 }
 
 // NewMap returns the map with that name and keys.
@@ -26,6 +27,7 @@ func NewMap[K comparable, V any](m *machine.Machine, name string, of ...any) *Ma
 	checkKey(name, reflect.TypeFor[K]())
 	t := newTable(m, name, of)
 	rows := mapAt[K, V](t, mainPart)
+	rows.machine = m
 	rows.schema = &rowSchema{in: t, part: mainPart, own: of, keys: []reflect.Type{reflect.TypeFor[K]()}, of: reflect.TypeFor[V]()}
 	return rows
 }
@@ -50,6 +52,14 @@ func (m *Map[K, V]) parse(tx *state.Tx, key string) (k K) {
 	return k
 }
 
+// keyText returns the beginning of a row's key, for errors.
+func (m *Map[K, V]) keyText(tx *state.Tx, key string) string {
+	return fmt.Sprintf("%.100s", fmt.Sprint(m.parse(tx, key)))
+}
+
+// keyed reports whether the map has keys of its own.
+func (m *Map[K, V]) keyed() bool { return m.of[0] != 0 }
+
 func (m *Map[K, V]) decode(tx *state.Tx, key string, data []byte) (x V) {
 	decode := value.DecodeKnown
 	if tx.Exact {
@@ -71,27 +81,89 @@ func (m *Map[K, V]) Get(v machine.View, k K) (x V, ok bool) {
 	return x, ok
 }
 
-// Set stores x under k. It writes one row and reads none, unless the map has an Index, or rows with
-// fields that V lacks: it keeps these fields.
+// Lifetime returns the time until the row of k expires, and whether k is in the map. The time is 0 only if the row never
+// expires. Lifetime reads one row.
+func (m *Map[K, V]) Lifetime(v machine.View, k K) (left time.Duration, ok bool) {
+	tx, key := m.tx(v), m.key(k)
+	_, ok = tx.Get(key)
+	return tx.Left(key), ok
+}
+
+// Set stores x under k. The row never expires, even if the one that it replaces had a lifetime. Set writes one row and
+// reads none, unless the map has an Index, or rows with fields that V lacks: it keeps these fields.
 func (m *Map[K, V]) Set(tx *machine.Tx, k K, x V) { m.set(tx, k, x, 0) }
 
 // SetFor is like Set, but the row is deleted d after the transaction commits. A later Set or
 // SetFor replaces the expiry.
 func (m *Map[K, V]) SetFor(tx *machine.Tx, k K, x V, d time.Duration) { m.set(tx, k, x, max(d, 1)) }
 
+// Replace is like Set, but the row expires when the one that it replaces would have. A new row never expires.
+// Replace reads one more row. A leader of an earlier version adds the time that an Update takes to the lifetime.
+func (m *Map[K, V]) Replace(tx *machine.Tx, k K, x V) { m.set(tx, k, x, keepLifetime) }
+
+// keepLifetime stands for the lifetime that a row has.
+const keepLifetime time.Duration = -1
+
 func (m *Map[K, V]) set(tx *machine.Tx, k K, x V, d time.Duration) {
 	t, key := m.tx(tx), m.key(k)
 	t.Step()
-	data, err := value.Encode(x)
-	if err != nil {
-		fail(t, "%s: row %v: %w", m.name, k, err)
-	}
-	if m.schema != nil && m.schema.reconcile(t, func() bool { return m.empty(t) }) {
+	data := m.encode(t, k, x)
+	if m.describe(t) {
 		data = m.schema.keep(t, key, data)
 	}
-	m.reindex(tx, k, &x, data, d)
-	t.Set(key, data, d)
+	m.store(t, key, x, data, d)
 	t.Done()
+}
+
+func (m *Map[K, V]) encode(tx *state.Tx, k K, x V) []byte {
+	data, err := value.Encode(x)
+	if err != nil {
+		fail(tx, "%s: row %v: %w", m.name, k, err)
+	}
+	return data
+}
+
+// describe makes sure that the stored schema has the fields of V, and returns whether rows may have others.
+func (m *Map[K, V]) describe(tx *state.Tx) (lacks bool) {
+	return m.schema != nil && m.schema.reconcile(tx, func() bool { return m.empty(tx) })
+}
+
+// store writes a row and its entries in the indexes. data is the encoding of x.
+func (m *Map[K, V]) store(tx *state.Tx, key string, x V, data []byte, d time.Duration) {
+	before := m.entries(tx, key)
+	if d == keepLifetime {
+		tx.SetLike(key, data, key)
+	} else {
+		tx.Set(key, data, d)
+	}
+	if len(m.indexes) == 0 {
+		return
+	}
+	// Indexes get keys and values as they are read later, because encoding changes some: a time loses its location.
+	k := m.parse(tx, key)
+	if stored := decodeOrNil[V](data); stored != nil {
+		x = *stored
+	}
+	for i, index := range m.indexes {
+		index.move(tx, before[i], index.entry(key, k, x), key, data)
+	}
+}
+
+// entries returns the entry of a stored row in each index. They are empty if there is no row, or it cannot be read.
+// The entries of such a row stay until Build.
+func (m *Map[K, V]) entries(tx *state.Tx, key string) []string {
+	if len(m.indexes) == 0 {
+		return nil
+	}
+	entries := make([]string, len(m.indexes))
+	data, _ := tx.Get(key)
+	if x := decodeOrNil[V](data); x != nil {
+		k := m.parse(tx, key)
+		for i, index := range m.indexes {
+			entries[i] = index.entry(key, k, *x)
+		}
+	}
+	return entries
 }
 
 func (m *Map[K, V]) empty(tx *state.Tx) bool {
@@ -103,28 +175,11 @@ func (m *Map[K, V]) empty(tx *state.Tx) bool {
 	return empty
 }
 
-// reindex updates the indexes for a new value of k and its encoding. Both are nil if k is deleted. Indexes get keys
-// and values as they are read later, because encoding changes some: a time loses its location.
-func (m *Map[K, V]) reindex(tx *machine.Tx, k K, now *V, data []byte, d time.Duration) {
-	if len(m.indexes) == 0 {
-		return
-	}
-	t, key := m.tx(tx), m.key(k)
-	k = m.parse(t, key)
-	if x := decodeOrNil[V](data); x != nil {
-		now = x
-	}
-	var before *V // nil also if it cannot be read: then a row of an index stays, which Index.Get passes over
-	if data, ok := t.Get(key); ok {
-		before = decodeOrNil[V](data)
-	}
-	for _, update := range m.indexes {
-		update(tx, k, before, now, d)
-	}
-}
-
 // decodeOrNil returns nil if data are not a V.
 func decodeOrNil[V any](data []byte) *V {
+	if data == nil {
+		return nil
+	}
 	x := new(V)
 	if value.DecodeKnown(data, x) != nil {
 		return nil
@@ -133,20 +188,24 @@ func decodeOrNil[V any](data []byte) *V {
 }
 
 // Delete removes k. It costs the same as Set.
-func (m *Map[K, V]) Delete(tx *machine.Tx, k K) {
-	t := m.tx(tx)
-	t.Step()
-	m.reindex(tx, k, nil, nil, 0)
-	t.Delete(m.key(k))
-	t.Done()
+func (m *Map[K, V]) Delete(tx *machine.Tx, k K) { m.delete(m.tx(tx), m.key(k)) }
+
+func (m *Map[K, V]) delete(tx *state.Tx, key string) {
+	tx.Step()
+	for _, entry := range m.entries(tx, key) {
+		deleteEntry(tx, entry)
+	}
+	tx.Delete(key)
+	tx.Done()
 }
 
-// Clear removes all keys. It writes one row, however many keys there were, and one for each
+// Clear removes all keys. It writes one row, however many keys there were, and up to two for each
 // Index.
 func (m *Map[K, V]) Clear(tx *machine.Tx) {
-	m.tx(tx).Clear(m.from, m.to)
-	for _, clear := range m.cleared {
-		clear(tx)
+	t := m.tx(tx)
+	t.Clear(m.from, m.to)
+	for _, index := range m.indexes {
+		index.clear(t)
 	}
 }
 

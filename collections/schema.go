@@ -1,15 +1,11 @@
 package collections
 
 import (
-	"context"
-	"fmt"
 	"reflect"
-	"slices"
 	"sync"
 
 	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/internal/engine/value"
-	"github.com/logmesh/logmesh/machine"
 )
 
 // rowType is the type of a table's rows in this program.
@@ -127,68 +123,4 @@ func (d *rowSchema) keep(tx *state.Tx, key string, now []byte) []byte {
 		fail(tx, "%s: keep the fields that this program lacks: %w", d.in.name, err)
 	}
 	return data
-}
-
-// Trim removes fields that V lacks from all rows, and from those of all maps with the same name and other keys. It
-// changes up to a thousand rows in each transaction. Call it once all members run programs without these fields.
-// Until then, each Set reads the row that it replaces.
-//
-// The arguments name all fields that V lacks, such as "Owner" or "Lines[].Note" for one in the elements of a list.
-// Otherwise Trim changes nothing, and the error names them. So a program of an earlier version cannot remove new fields
-// by mistake.
-func (m *Map[K, V]) Trim(ctx context.Context, h machine.Host, fields ...string) error {
-	m.schema.once.Do(m.schema.find)
-	err := h.View(ctx, func(v machine.View) error { return m.schema.confirm(m.tx(v), fields) })
-	if err != nil || len(fields) == 0 {
-		return err
-	}
-	err = inParts(ctx, h, m.table, m.from[:len(m.base)+2], func(tx *machine.Tx, key string, data []byte) (size int, write func()) {
-		t := m.tx(tx)
-		var x V
-		err := value.DecodeKnown(data, &x)
-		if err != nil {
-			failOlder(t, "%s: a row cannot be read as %T: %w", m.name, x, err)
-		}
-		known, err := value.Encode(x)
-		if err != nil {
-			fail(t, "%s: %w", m.name, err)
-		}
-		if string(known) == string(data) {
-			return 0, nil
-		}
-		return len(key) + len(known), func() { t.Set(key, known, t.Left(key)) }
-	})
-	if err != nil {
-		return err
-	}
-	return h.Update(ctx, func(tx *machine.Tx) error {
-		m.tx(tx).Set(m.schema.row, []byte(m.schema.text), 0)
-		return nil
-	})
-}
-
-// confirm returns an error unless the program lacks exactly these fields.
-func (d *rowSchema) confirm(tx *state.Tx, fields []string) error {
-	stored, _ := tx.Schema(d.row)
-	if stored == "" {
-		return nil // a8dd3db wrote no schemas
-	}
-	schema, err := value.ParseSchema([]byte(stored))
-	if err != nil {
-		return fmt.Errorf("%s: the description of its rows cannot be read: %w", d.in.name, err)
-	}
-	if missing := schema.Missing(d.schema); !slices.Equal(missing, slices.Sorted(slices.Values(fields))) {
-		return fmt.Errorf("%s: this program lacks the fields %q of the rows, and Trim was called for %q: nothing was removed", d.in.name, missing, fields)
-	}
-	return nil
-}
-
-// Trim removes fields that T lacks, as Map.Trim does.
-func (l *List[T]) Trim(ctx context.Context, h machine.Host, fields ...string) error {
-	return l.rows.Trim(ctx, h, fields...)
-}
-
-// Trim removes fields that T lacks, as Map.Trim does.
-func (c *Cell[T]) Trim(ctx context.Context, h machine.Host, fields ...string) error {
-	return c.m.Trim(ctx, h, fields...)
 }

@@ -61,7 +61,7 @@ const (
 	mainPart   = 0
 	secondPart = 1
 	thirdPart  = 2
-	indexPart  = 0x7f // of a Map: its indexes, by name
+	indexPart  = state.IndexPart // of a Map: its indexes, by name
 )
 
 func (t table) part(p byte) string { return t.base + string([]byte{p}) + t.of }

@@ -11,6 +11,9 @@ import (
 // of the index, a value, and the key of a row. Programs without the index leave entries behind, so a reader checks each.
 const IndexPart = 0x7f
 
+// RecordTable begins the keys of the rows that say which indexes are built, and how far each Rewrite of a map has come.
+var RecordTable = Prefix("collections", "records")
+
 // Index is an index of this node's program.
 type Index struct {
 	Kinds string // of its values; see Kinds

@@ -21,6 +21,9 @@ const maxKey = 64 << 10
 // KeyFits reports whether a row can have this key.
 func KeyFits(key string) bool { return len(key) <= maxKey }
 
+// RowFits reports whether a transaction can write this row alone.
+func RowFits(key string, data []byte) bool { return len(key)+len(data)+8 <= MaxWrites }
+
 // ErrTooLarge says that a transaction exceeds a limit: of its writes, of a key, of its request, or of its entry.
 var ErrTooLarge = errors.New("the transaction is too large")
 
