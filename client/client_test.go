@@ -34,6 +34,8 @@ var (
 	shop   = machine.New("shop")
 	orders = collections.NewMap[orderKey, order](shop, "orders", "north", 2)
 	_      = collections.NewIndex(orders, "buyer", func(_ orderKey, o order) string { return o.Buyer })
+	_      = collections.NewIndex(orders, "key", func(k orderKey, _ order) orderKey { return k })
+	_      = collections.NewIndex(orders, "share", func(_ orderKey, o order) float32 { return float32(len(o.Photo)) / 20 })
 	counts = collections.NewMap[int, int](shop, "counts")
 	_      = machine.Define(shop, "echo", func(_ *machine.Tx, o order) (order, error) { return o, nil })
 	_      = machine.Define(shop, "count", func(tx *machine.Tx, key int) (int, error) {
@@ -105,6 +107,8 @@ func TestTypes(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, got)
 		require.Equal(t, []client.Row[orderKey, order]{{Key: key, Value: want}}, collect(t, table.By(ctx, c, "buyer", "ada")))
+		require.Equal(t, []client.Row[orderKey, order]{{Key: key, Value: want}}, collect(t, table.By(ctx, c, "key", key)))
+		require.Len(t, collect(t, table.By(ctx, c, "share", 0.1)), 1)
 		older := client.Table[orderKey, struct{ Cents int64 }]{Machine: "shop", Name: "orders", Of: table.Of}
 		require.Equal(t, want.Cents, collect(t, older.Rows(ctx, c))[1].Value.Cents, "it ignores the other fields")
 

@@ -10,6 +10,7 @@ import (
 	"iter"
 	"net/url"
 	"reflect"
+	"time"
 
 	"github.com/logmesh/logmesh/internal/engine/value"
 )
@@ -52,10 +53,50 @@ func (t Table[K, V]) Rows(ctx context.Context, c *Client) iter.Seq2[Row[K, V], e
 	return t.pages(ctx, c, t.bounds())
 }
 
-// By is like Rows, but yields the rows for which an index of the program has a value. The value is a string, a bool, a number
-// or a time. For a struct, it is a string with a JSON array of the fields.
+// By is like Rows, but yields the rows for which an index of the program has a value. These are the rows that Index.Get yields on
+// a member. A struct or an array can also be given as a string with a JSON array of its fields.
+//
+// A node whose program lacks the index cannot check a row that was written by an earlier version, or without the index.
+// By then ends with an *Error whose Code is "type_unknown", until a member has called Index.Build.
 func (t Table[K, V]) By(ctx context.Context, c *Client, index string, value any) iter.Seq2[Row[K, V], error] {
+	if x := reflect.ValueOf(value); hasFields(x) {
+		text, err := fieldsJSON(x)
+		if err != nil {
+			return func(yield func(Row[K, V], error) bool) { yield(Row[K, V]{}, err) }
+		}
+		value = text
+	}
 	return t.pages(ctx, c, map[string]any{"index": index, "by": value})
+}
+
+func hasFields(x reflect.Value) bool {
+	return x.Kind() == reflect.Array || x.Kind() == reflect.Struct && x.Type() != reflect.TypeFor[time.Time]()
+}
+
+// fieldsJSON returns a JSON array with the innermost fields of a key.
+func fieldsJSON(key reflect.Value) (string, error) {
+	if _, err := keyJSON(key.Interface()); err != nil {
+		return "", err
+	}
+	var fields [][]byte
+	var add func(x reflect.Value)
+	add = func(x reflect.Value) {
+		switch {
+		case !hasFields(x):
+			text, _ := keyJSON(x.Interface()) // the whole key has one
+			fields = append(fields, text)
+		case x.Kind() == reflect.Array:
+			for i := range x.Len() {
+				add(x.Index(i))
+			}
+		default:
+			for i := range x.NumField() {
+				add(x.Field(i))
+			}
+		}
+	}
+	add(key)
+	return fmt.Sprintf("[%s]", bytes.Join(fields, []byte(","))), nil
 }
 
 func (t Table[K, V]) bounds() map[string]any {

@@ -114,7 +114,9 @@ func (f *feed) read(v machine.View, c collection) error {
 			return err
 		}
 		if known = known && len(keys) < tables.MaxChanges; known {
-			rows, keys = found.Read(v, keys, maxPart)
+			if rows, keys, err = found.Read(v, c.rows, keys, maxPart); err != nil {
+				return err
+			}
 			known = len(keys) == 0
 		}
 	}

@@ -71,6 +71,15 @@ func (c *collection) read(v machine.View, p tables.Page) (rows []tables.Record, 
 	return rows, more, tableError(err)
 }
 
+// check returns the error with which a stream of the rows would end, because the stream cannot report it.
+func (c *collection) check(v machine.View) error {
+	found, err := tables.Open(v, c.table, c.of)
+	if err == nil && found != nil {
+		err = found.Check(v, c.rows)
+	}
+	return tableError(err)
+}
+
 // tableError returns the error of a request for a table.
 func tableError(err error) error {
 	switch {
@@ -78,6 +87,8 @@ func tableError(err error) error {
 		return nil
 	case errors.As(err, new(*tables.UndescribedError)):
 		return fail(CodeNoType, "GET /v1/rows has the rows as text", "%v", err)
+	case errors.As(err, new(*tables.UncheckedError)):
+		return fail(CodeNoType, "ask a node whose program has the index, or let such a program call Build of the index", "%v", err)
 	}
 	return fail(CodeBadRequest, "write keys as GET /v1/table returns them, texts and times without quotes", "%v", err)
 }

@@ -72,11 +72,7 @@ func (s *Server) watchTable(w http.ResponseWriter, r *http.Request, _ []byte) er
 	// From now on, this node's rows are not older than those that the client got from another one.
 	ctx, cancel := context.WithTimeout(r.Context(), defaultTimeout)
 	defer cancel()
-	err = s.node.Tables.View(ctx, func(v machine.View) error {
-		_, _, err := c.read(v, tables.Page{Limit: 1})
-		return err
-	})
-	if err != nil {
+	if err := s.node.Tables.View(ctx, c.check); err != nil {
 		return err
 	}
 	return s.serveStream(w, r, s.readers, func(st *stream) {
@@ -198,7 +194,9 @@ func (p *pass) sendChanged(after codec.Index) (known bool, err error) {
 					behind = keys[len(keys)-1]
 				}
 			}
-			rows, keys = found.Read(v, keys, pageSize)
+			if err == nil {
+				rows, keys, err = found.Read(v, p.c.rows, keys, pageSize)
+			}
 			return rows, err
 		})
 		if err != nil || !known || len(keys) == 0 && behind == "" {

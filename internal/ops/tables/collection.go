@@ -130,8 +130,7 @@ type Selection struct {
 	EmptyKey bool   // only the row whose key is the empty text
 	From, To string // from <= key < to
 
-	// Index and By select the rows for which an Index has a value. Its type is not described, so By is taken for every
-	// text, number, bool and time that is written so. A struct is a JSON array of its fields.
+	// Index and By select the rows for which an Index has a value. A struct is a JSON array of its fields.
 	Index, By string
 }
 
@@ -227,11 +226,12 @@ func (c *Collection) Records(v machine.View, s Selection, p Page) (rows []Record
 		return nil, false, err
 	}
 	prefix, begin := c.prefix(), c.prefix()
+	var x *lookup
 	if s.Index != "" {
-		if from, to = c.indexed(v, s); from == "" {
+		if x = c.lookup(v, s); x.from == "" {
 			return nil, false, nil
 		}
-		begin = from
+		from, to, begin = x.from, state.End(x.from), x.from
 	}
 	place, err := base64.RawURLEncoding.DecodeString(p.After)
 	if err != nil {
@@ -250,11 +250,11 @@ func (c *Collection) Records(v machine.View, s Selection, p Page) (rows []Record
 		return rows, false, nil
 	}
 	tx.Scan(from, to, false, func(key string, data []byte) bool {
-		if s.Index != "" {
+		if x != nil {
 			key = prefix + key[len(begin):]
 			var ok bool
-			if data, ok = tx.Get(key); !ok {
-				return true
+			if data, ok, err = x.row(key, data); !ok {
+				return err == nil
 			}
 		}
 		if more = len(rows) > 0 && (len(rows) >= p.Limit || size+len(key)+len(data) > p.Bytes); more {
@@ -265,7 +265,25 @@ func (c *Collection) Records(v machine.View, s Selection, p Page) (rows []Record
 		rows = append(rows, r)
 		return true
 	})
+	if err != nil {
+		return nil, false, err
+	}
 	return rows, more, nil
+}
+
+// Check returns the error that Records would return for some page of a selection. It reads rows only for an index.
+func (c *Collection) Check(v machine.View, s Selection) error {
+	_, _, err := c.bounds(s)
+	if err != nil || s.Index == "" {
+		return err
+	}
+	if x := c.lookup(v, s); x.from != "" {
+		x.tx.Scan(x.from, state.End(x.from), false, func(entry string, stamp []byte) bool {
+			_, _, err = x.row(c.prefix()+entry[len(x.from):], stamp)
+			return err == nil
+		})
+	}
+	return err
 }
 
 // MaxChanges limits the keys that Changes returns.
@@ -280,17 +298,31 @@ func (c *Collection) Changes(v machine.View, s Selection, after codec.Index, beh
 	}
 	tx := machine.StateTx(v)
 	tx.Read(from, to)
+	if s.Index != "" {
+		keys, known = c.lookup(v, s).changes(after, behind)
+		return keys, known, nil
+	}
 	keys, known = tx.KeysAfter(after, max(from, behind+"\x00"), to, MaxChanges)
 	return keys, known, nil
 }
 
-// Read returns the rows with some stored keys, and the keys for which there was no room. It reads at least one row. The
-// value of a deleted row is nil. The values have at most size bytes together, unless the first one is larger.
-func (c *Collection) Read(v machine.View, keys []string, size int) (rows []Record, rest []string) {
+// Read returns the rows with some stored keys, and the keys for which there was no room. It reads at least one row. The value
+// of a row is nil if the row is deleted, or has left the selection. The values have at most size bytes together, unless the
+// first one is larger.
+func (c *Collection) Read(v machine.View, s Selection, keys []string, size int) (rows []Record, rest []string, err error) {
+	var x *lookup
+	if s.Index != "" && len(keys) > 0 {
+		x = c.lookup(v, s)
+	}
 	for i, key := range keys {
 		data, ok := machine.StateTx(v).Get(key)
+		if ok && x != nil {
+			if data, ok, err = x.get(key); err != nil {
+				return nil, nil, err
+			}
+		}
 		if size -= len(key) + len(data); size < 0 && i > 0 {
-			return rows, keys[i:]
+			return rows, keys[i:], nil
 		}
 		row := c.record(v, key, data)
 		if !ok {
@@ -298,5 +330,5 @@ func (c *Collection) Read(v machine.View, keys []string, size int) (rows []Recor
 		}
 		rows = append(rows, row)
 	}
-	return rows, nil
+	return rows, nil, nil
 }

@@ -2,55 +2,193 @@ package tables
 
 import (
 	"encoding/json"
+	"fmt"
 	"reflect"
+	"slices"
+	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/machine"
 )
 
-// indexPart is the part of a Map with its indexes, by name.
-const indexPart = 0x7f
-
-// indexed returns the range of the rows of an index that have a value. The key of each ends with the key of a row in the
-// collection.
-func (c *Collection) indexed(v machine.View, s Selection) (from, to string) {
-	prefix := c.table.prefix() + string([]byte{indexPart, byte(c.own)}) + c.of
-	prefix += string(state.AppendKey(nil, reflect.ValueOf(s.Index)))
-	if from = c.search(v, prefix, []string{s.By}); from == "" {
-		if fields := fieldTexts(s.By); len(fields) > 0 {
-			from = c.search(v, prefix, fields)
-		}
-	}
-	if from == "" {
-		return "", ""
-	}
-	return from, state.End(from)
+// An UncheckedError says that a node cannot know whether a row has the value under which an index lists it.
+type UncheckedError struct {
+	Table Table
+	Index string
+	Cause error // of the program's function; nil: the node does not run it
 }
 
-// search appends the fields of an index's value to a prefix, so that rows of the index begin with the result. It returns ""
-// if there are none. Each field may have several types, so it follows only those for which there are rows.
-func (c *Collection) search(v machine.View, prefix string, fields []string) string {
-	for _, field := range guess(fields[0]) {
-		from, first := prefix+field, ""
-		machine.StateTx(v).Scan(from, state.End(from), false, func(key string, _ []byte) bool {
+// Error says why.
+func (e *UncheckedError) Error() string {
+	if e.Cause != nil {
+		return fmt.Sprintf("the index %q of %v cannot be checked: %v", e.Index, e.Table, e.Cause)
+	}
+	return fmt.Sprintf("the index %q of %v lists a row that an earlier version or a program without the index has written, "+
+		"and this node lacks the index's function to check it", e.Index, e.Table)
+}
+
+// lookup finds the rows with one value of an index. It checks each entry with the function of this node's program. Without
+// that, it trusts an entry whose stamp is that of the row.
+type lookup struct {
+	c       *Collection
+	tx      *state.Tx
+	s       Selection
+	prefix  string       // begins all entries of the index
+	program *state.Index // nil: this node lacks it
+	from    string       // begins the entries with the value; empty: there are none
+}
+
+func (c *Collection) lookup(v machine.View, s Selection) *lookup {
+	x := &lookup{c: c, tx: machine.StateTx(v), s: s}
+	x.prefix = c.table.prefix() + string([]byte{state.IndexPart, byte(c.own)}) + c.of + string(state.AppendKey(nil, reflect.ValueOf(s.Index)))
+	if local := x.tx.Local(); local != nil && local.Index != nil {
+		x.program = local.Index(x.prefix)
+	}
+	if x.program != nil {
+		x.from = x.encode(x.program.Kinds)
+		return x
+	}
+	from, entry := x.search(func(prefix string) (first string) {
+		x.tx.Scan(prefix, state.End(prefix), false, func(key string, _ []byte) bool {
 			first = key
 			return false
 		})
-		if first == "" {
-			continue
+		return first
+	})
+	if x.from = from; from != "" {
+		stamp, _ := x.tx.Get(entry)
+		if kinds, ok := state.StampKinds(stamp); ok { // values of different kinds may have the same encoding
+			x.from = x.encode(kinds)
 		}
-		if len(fields) > 1 {
-			from = c.search(v, from, fields[1:])
-		} else if rest, err := state.ParseKey(first[len(from):], reflect.New(c.keys[c.own].Type).Elem()); err != nil || rest != "" {
-			from = ""
+	}
+	return x
+}
+
+// encode returns the beginning of the entries with the value, or "" if no value with fields of these kinds is written so.
+func (x *lookup) encode(kinds string) string {
+	for _, fields := range [][]string{{x.s.By}, fieldTexts(x.s.By)} {
+		from, ok := x.prefix, len(fields) == len(kinds)
+		for i := 0; i < len(fields) && ok; i++ {
+			var field string
+			field, ok = encodeField(kinds[i], fields[i])
+			from += field
 		}
-		if from != "" {
+		if ok {
 			return from
 		}
 	}
 	return ""
+}
+
+// search guesses the kinds of the value. It returns the beginning of the entries with the value, and the first of them. Both
+// are empty if there are none. first returns the first entry with a prefix, or "".
+func (x *lookup) search(first func(prefix string) string) (from, entry string) {
+	var follow func(prefix string, fields []string) bool
+	follow = func(prefix string, fields []string) bool {
+		return slices.ContainsFunc(guess(fields[0]), func(field string) bool {
+			from = prefix + field
+			if entry = first(from); entry == "" {
+				return false
+			}
+			if len(fields) > 1 {
+				return follow(from, fields[1:])
+			}
+			rest, err := state.ParseKey(entry[len(from):], reflect.New(x.c.keys[x.c.own].Type).Elem())
+			return err == nil && rest == ""
+		})
+	}
+	if fields := fieldTexts(x.s.By); follow(x.prefix, []string{x.s.By}) || len(fields) > 0 && follow(x.prefix, fields) {
+		return from, entry
+	}
+	return "", ""
+}
+
+// entry returns the key that the entry of a row has if the row has the value.
+func (x *lookup) entry(key string) string { return x.from + key[len(x.c.prefix()):] }
+
+// get returns a row if the index has it under the value.
+func (x *lookup) get(key string) (data []byte, ok bool, err error) {
+	if x.from == "" {
+		return nil, false, nil
+	}
+	stamp, ok := x.tx.Get(x.entry(key))
+	if !ok {
+		return nil, false, nil
+	}
+	return x.row(key, stamp)
+}
+
+// row is like get, for a row whose entry has this stamp.
+func (x *lookup) row(key string, stamp []byte) (data []byte, ok bool, err error) {
+	if data, ok = x.tx.Get(key); !ok {
+		return nil, false, nil
+	}
+	if x.program == nil {
+		if kinds, _ := state.StampKinds(stamp); string(stamp) != string(state.Stamp(kinds, data)) {
+			return nil, false, &UncheckedError{x.c.table, x.s.Index, nil}
+		}
+		return data, true, nil
+	}
+	entry, err := x.programEntry(key, data)
+	if err != nil {
+		return nil, false, &UncheckedError{x.c.table, x.s.Index, err}
+	}
+	if entry != x.entry(key) {
+		return nil, false, nil
+	}
+	return data, true, nil
+}
+
+func (x *lookup) programEntry(key string, data []byte) (entry string, err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			err = fmt.Errorf("its function panicked: %v", v)
+		}
+	}()
+	return x.program.Entry(key, data)
+}
+
+// maxIndexChanges limits the changed rows and entries that changes looks at. With more, a watcher reads its rows again.
+const maxIndexChanges = 16 * MaxChanges
+
+// changes is Collection.Changes for the rows that have the value, or had it.
+func (x *lookup) changes(after codec.Index, behind string) (keys []string, known bool) {
+	prefix := x.c.prefix()
+	x.tx.Read(x.prefix, state.End(x.prefix))
+	entries, entriesKnown := x.tx.KeysAfter(after, x.prefix, state.End(x.prefix), maxIndexChanges)
+	rows, rowsKnown := x.tx.KeysAfter(after, prefix, state.End(prefix), maxIndexChanges)
+	if !entriesKnown || !rowsKnown || max(len(entries), len(rows)) == maxIndexChanges {
+		return nil, false
+	}
+	from := x.from
+	if from == "" && x.program == nil { // the last entries may have been deleted
+		from, _ = x.search(func(prefix string) string {
+			if i, _ := slices.BinarySearch(entries, prefix); i < len(entries) && strings.HasPrefix(entries[i], prefix) {
+				return entries[i]
+			}
+			return ""
+		})
+	}
+	if from == "" {
+		return nil, true
+	}
+	for _, entry := range entries {
+		if key, ok := strings.CutPrefix(entry, from); ok {
+			keys = append(keys, prefix+key)
+		}
+	}
+	for _, key := range rows { // a program without the index changes no entry
+		if _, ok := x.tx.Get(from + key[len(prefix):]); ok {
+			keys = append(keys, key)
+		}
+	}
+	keys = slices.DeleteFunc(keys, func(key string) bool { return key <= behind })
+	slices.Sort(keys)
+	keys = slices.Compact(keys)
+	return keys[:min(len(keys), MaxChanges)], true
 }
 
 // fieldTexts returns the elements of a JSON array, strings without their quotes. It returns nil for another text.

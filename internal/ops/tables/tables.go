@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"math"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -43,7 +44,7 @@ func List(v machine.View) (all []Table) {
 			return all
 		}
 		prefix := state.Prefix(m, name)
-		if prefix != state.SchemaTable && m != state.FactMachine && m != state.AccessMachine {
+		if prefix != state.SchemaTable && prefix != state.RecordTable && m != state.FactMachine && m != state.AccessMachine {
 			all = append(all, Table{m, name})
 		}
 		from = state.End(prefix)
@@ -97,27 +98,41 @@ func Get(v machine.View, t Table, key string) (Row, bool) {
 }
 
 // guess returns the encodings of all keys that have a text.
-func guess(key string) (encoded []string) {
-	values := []any{key}
-	if n, err := strconv.ParseInt(key, 10, 64); err == nil {
-		values = append(values, n)
-	}
-	if n, err := strconv.ParseUint(key, 10, 64); err == nil {
-		values = append(values, n)
-	}
-	if x, err := strconv.ParseFloat(key, 64); err == nil {
-		values = append(values, x)
-	}
-	if b, err := strconv.ParseBool(key); err == nil {
-		values = append(values, b)
-	}
-	if at, err := time.Parse(time.RFC3339Nano, key); err == nil {
-		values = append(values, at)
-	}
-	for _, x := range values {
-		encoded = append(encoded, string(state.AppendKey(nil, reflect.ValueOf(x))))
+func guess(text string) (encoded []string) {
+	for _, kind := range []byte{state.KindText, state.KindInt, state.KindUint, state.KindFloat, state.KindFloat32, state.KindBool, state.KindTime} {
+		if key, ok := encodeField(kind, text); ok && !slices.Contains(encoded, key) {
+			encoded = append(encoded, key)
+		}
 	}
 	return encoded
+}
+
+// encodeField returns the encoding of a key's field, or false if no field of this kind has the text.
+func encodeField(kind byte, text string) (encoded string, ok bool) {
+	var (
+		x   any
+		err error
+	)
+	switch kind {
+	case state.KindText:
+		x = text
+	case state.KindInt:
+		x, err = strconv.ParseInt(text, 10, 64)
+	case state.KindUint:
+		x, err = strconv.ParseUint(text, 10, 64)
+	case state.KindFloat:
+		x, err = strconv.ParseFloat(text, 64)
+	case state.KindFloat32:
+		x, err = strconv.ParseFloat(text, 32)
+	case state.KindBool:
+		x, err = strconv.ParseBool(text)
+	case state.KindTime:
+		x, err = time.Parse(time.RFC3339Nano, text)
+	}
+	if x == nil || err != nil {
+		return "", false
+	}
+	return string(state.AppendKey(nil, reflect.ValueOf(x))), true
 }
 
 func row(id string, data []byte) Row {
