@@ -47,9 +47,8 @@ type Batch struct {
 
 	lacks   codec.PeerID // see Lacks
 	watched bool         // tell the Watchdog the end
-	swept   bool         // expired rows were looked for
-	due     int64        // the next row expires then
-	expired string       // no index row before this key is left
+	expiry  expiry
+	sweep   sweep
 }
 
 // job is a request to execute.
@@ -58,6 +57,7 @@ type job struct {
 	from    codec.PeerID
 	expired bool // its session is unknown
 	expiry  bool // deletes rows that have expired
+	sweep   bool // deletes stale index rows
 	room    Room
 	noRoom  bool      // it has run, and room has not admitted its entry
 	note    *Calendar // notes the time in the log, and this calendar if it is new
@@ -98,15 +98,12 @@ func (b *Batch) Run(over func() bool) bool {
 		case j.note != nil:
 			b.finish(j, Entry{Writes: b.calendar.change(*j.note)})
 		case j.expiry:
-			var e Entry
-			err := Protect(func() error {
-				e = b.expire()
-				return nil
-			})
-			if err != nil { // a stored row cannot be read; try again soon
-				b.swept, b.due = true, b.now+int64(time.Second)
-			} else if len(e.Writes) > 0 {
-				b.finish(j, e)
+			if !b.chore(j, b.expire) {
+				b.expiry.due = b.now + int64(time.Second)
+			}
+		case j.sweep:
+			if !b.chore(j, b.sweepStep) {
+				b.sweep.due = b.now + int64(sweepRetry)
 			}
 		default:
 			if !b.request(j) {
@@ -119,6 +116,19 @@ func (b *Batch) Run(over func() bool) bool {
 		}
 	}
 	return true
+}
+
+// chore makes an entry of the deletes that f returns, if there are any. It returns false if a stored row cannot be read.
+func (b *Batch) chore(j *job, f func() []Write) bool {
+	var deletes []Write
+	err := Protect(func() error {
+		deletes = f()
+		return nil
+	})
+	if len(deletes) > 0 {
+		b.finish(j, Entry{Writes: deletes})
+	}
+	return err == nil
 }
 
 // Abandon ends the batch, because the request with number n takes too long. That request
@@ -157,7 +167,7 @@ func (b *Batch) Continue(earlier *Batch) {
 			b.open[request{c.Session, c.Seq}] = true
 		}
 	}
-	b.jobs = append(b.jobs, left...)
+	b.jobs = append(slices.DeleteFunc(b.jobs, func(j job) bool { return j.sweep }), left...) // they have waited for one step
 }
 
 // Lacks returns a peer that has called a procedure which this node does not know, or "".
@@ -272,6 +282,15 @@ func (b *Batch) finish(j *job, e Entry) {
 	c := j.command
 	err := error(nil)
 	b.payload = e.append(b.payload[:0])
+	if room := codec.MaxCommand - len(b.payload); room >= 0 && !j.expiry {
+		if j.room != RoomForAll {
+			room = -1
+		}
+		if deletes := b.replaced(e.Writes, room); len(deletes) > 0 {
+			e.Writes = append(deletes, e.Writes...)
+			b.payload = e.append(b.payload[:0])
+		}
+	}
 	if c.Payload = b.payload; len(c.Payload) > codec.MaxCommand {
 		err = errEntry
 	} else if b.check.parse(c.Payload) != nil { // members would skip it, and all later ones
@@ -289,45 +308,9 @@ func (b *Batch) finish(j *job, e Entry) {
 	b.schemas.ahead(&d.change)
 	b.ahead.apply(e.Writes, b.version)
 	b.hints.written(e.Writes)
+	b.expiry.written(e.Writes)
+	b.sweep.written(e.Writes)
 	b.calendar.apply(e.Writes)
 	b.changes = append(b.changes, d.change)
 	b.done = append(b.done, d)
-}
-
-// maxExpire limits how many rows expire by one entry, and the bytes of their keys.
-const (
-	maxExpire      = 1000
-	maxExpireBytes = 256 << 10
-)
-
-// expire deletes rows whose time has come. An index row may be older than the row: then
-// only the index row is deleted.
-func (b *Batch) expire() (e Entry) {
-	rows := b.ahead.over(b.view)
-	b.swept, b.due = true, 0
-	from, size, blocked := b.expired, 0, false
-	rows.Scan(from, End(string([]byte{expiryKeys})), false, func(key string, _ []byte) bool {
-		at := expiryOf(key)
-		if at > b.now || len(e.Writes) >= 2*maxExpire || size >= maxExpireBytes {
-			b.due = at
-			return false
-		}
-		if blocked = b.reserved.blockExpiry(key[expiryHead:]); blocked {
-			b.due = b.now + int64(expiryRetry)
-			return false
-		}
-		size += 2 * len(key)
-		e.Writes = append(e.Writes, Write{Op: OpDelete, Key: []byte(key)})
-		b.expired = key
-		if value, ok := rows.Get(key[expiryHead:]); ok {
-			if expires, _ := parseValue(value); expires != 0 && expires <= b.now {
-				e.Writes = append(e.Writes, Write{Op: OpDelete, Key: []byte(key[expiryHead:])})
-			}
-		}
-		return true
-	})
-	if !blocked {
-		b.reserved.expiry = 0
-	}
-	return e
 }

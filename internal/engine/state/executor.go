@@ -50,8 +50,8 @@ type Executor struct {
 
 	reserved *reservations
 	clock    leaderClock
-	due      int64  // no row expires before this group time
-	expired  string // no index row before this key is left
+	expiry   expiry
+	sweep    sweep
 	lines    *lines // of the present leadership
 }
 
@@ -91,7 +91,7 @@ func (x *Executor) Lead(term codec.Term, after codec.Index) {
 // reset forgets the pending entries, some of which may have deleted expired rows, and the requests that wait.
 func (x *Executor) reset() {
 	x.reserved = new(reservations)
-	x.due, x.expired = 1, string([]byte{expiryKeys})
+	x.expiry, x.sweep = expiry{due: 1, from: firstIndexRow}, newSweep()
 	x.pending, x.size, x.ahead, x.open, x.hints = nil, 0, newLayer(), map[request]bool{}, hints{}
 	x.hash, x.version, x.calendar = x.state.at.Hash, x.state.at.Version, x.state.calendar
 }
@@ -186,7 +186,7 @@ func (x *Executor) Begin(local time.Time) (*Batch, error) {
 	b := &Batch{
 		state: x.state, procedures: x.procedures, operator: x.Operator, view: view, ahead: x.ahead.copy(), hints: maps.Clone(x.hints), now: now, lines: x.lines, open: x.open,
 		reserved: x.reserved, jobs: x.reserved.unblock(now),
-		base: x.hash, hash: x.hash, version: x.version, expired: x.expired, schemas: view.schemas, calendar: x.calendar,
+		base: x.hash, hash: x.hash, version: x.version, expiry: x.expiry, sweep: x.sweep, schemas: view.schemas, calendar: x.calendar,
 	}
 	for i := range x.pending {
 		b.changes = append(b.changes, x.pending[i].change)
@@ -196,31 +196,38 @@ func (x *Executor) Begin(local time.Time) (*Batch, error) {
 		x.clock.owed, x.clock.noted = false, now
 		b.jobs = slices.Insert(b.jobs, 0, job{note: new(next), command: groupCommand})
 	}
-	if x.due != 0 && x.due <= now && !x.clock.holds(local) {
+	if x.expiry.due != 0 && x.expiry.due <= now && !x.clock.holds(local) {
 		b.jobs = append(b.jobs, job{expiry: true, command: groupCommand})
+	}
+	if len(x.sweep.present) > 0 && x.sweep.due <= now {
+		b.jobs = append(b.jobs, job{sweep: true, command: groupCommand})
 	}
 	return b, nil
 }
 
-// Due returns how long no row expires and no request ends its wait, or 0 if a batch should run now. It returns false if
-// nothing of this will happen.
+// Due returns how long no row expires, the sweep pauses and no request ends its wait, or 0 if a batch should run now.
+// It returns false if nothing of this will happen.
 func (x *Executor) Due(local time.Time) (time.Duration, bool) {
 	unblock, waits := x.reserved.due()
+	sweeps := len(x.sweep.present) > 0
 	if x.term == 0 {
 		return 0, false
 	}
 	now, d := x.clock.now(x.state, &x.calendar, local), time.Duration(math.MaxInt64)
-	if _, due := x.clock.note(&x.calendar, x.state.at.Time, local); due || x.due == 0 && !waits {
+	if _, due := x.clock.note(&x.calendar, x.state.at.Time, local); due || x.expiry.due == 0 && !waits && !sweeps {
 		return 0, due
 	}
-	if x.due != 0 {
-		d = time.Duration(x.due - now)
+	if x.expiry.due != 0 {
+		d = time.Duration(x.expiry.due - now)
 		if x.clock.holds(local) {
 			d = max(d, x.clock.hold.Sub(local))
 		}
 	}
 	if waits {
 		d = min(d, time.Duration(unblock-now))
+	}
+	if sweeps {
+		d = min(d, time.Duration(x.sweep.due-now))
 	}
 	return max(0, d), true
 }
@@ -247,13 +254,7 @@ func (x *Executor) End(b *Batch) (commands [][]byte, valid bool) {
 	if x.hints = b.hints; b.hints == nil {
 		x.hints = hints{}
 	}
-	x.expired = b.expired
-	if b.swept {
-		x.due = b.due
-	}
-	for i := range b.done {
-		x.expires(b.done[i].writes)
-	}
+	x.expiry, x.sweep = b.expiry, b.sweep
 	return commands, true
 }
 
@@ -264,17 +265,6 @@ func (x *Executor) add(p pending) {
 	x.ahead.apply(p.writes, p.version)
 	x.calendar.apply(p.writes)
 	x.open[p.request] = true
-}
-
-// expires lowers due to the first expiry in writes.
-func (x *Executor) expires(writes []Write) {
-	for i := range writes {
-		if w := &writes[i]; w.Op == OpSet {
-			if at, _ := parseValue(w.Value); at != 0 && (x.due == 0 || at < x.due) {
-				x.due = at
-			}
-		}
-	}
 }
 
 // Refused tells that the log has refused the commands of a batch. Later entries are based on

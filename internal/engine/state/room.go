@@ -75,7 +75,8 @@ func (b *Batch) lacksRoom(j *job, e Entry) bool {
 	if j.room == RoomForAll {
 		return false
 	}
-	j.noRoom = true // also if a row cannot be read
+	b.sweep.due = b.now + int64(sweepRetry) // the room is for the deletes of users
+	j.noRoom = true                         // also if a row cannot be read
 	_ = Protect(func() error {
 		j.noRoom = !j.room.admits(&e, b.ahead.over(b.view))
 		return nil

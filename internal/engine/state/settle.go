@@ -47,11 +47,11 @@ func (s *State) Doubts(local time.Time) (gap, ahead time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.newest != c.Gaps[0] {
-		o.newest, o.from = c.Gaps[0], string([]byte{expiryKeys})
+		o.newest, o.from = c.Gaps[0], firstIndexRow
 	}
 	_ = Protect(func() error { // a row that cannot be read is reported elsewhere
 		n, first := 0, true
-		view.Scan(o.from, End(string([]byte{expiryKeys})), false, func(index string, _ []byte) bool {
+		view.Scan(o.from, lastIndexRow, false, func(index string, _ []byte) bool {
 			left, owed := time.Duration(expiryOf(index)-tx.Now.UnixNano()), c.owedBy(view, index)
 			if n++; first {
 				o.from, first = index, owed == 0
@@ -105,7 +105,7 @@ func (s Settlement) Step(t *Tx, local time.Time) (Settlement, error) {
 	case differs:
 		return s, ErrWrongClock
 	case s.from == "" || s.newest != c.Gaps[0]:
-		s.newest, s.from = c.Gaps[0], string([]byte{expiryKeys})
+		s.newest, s.from = c.Gaps[0], firstIndexRow
 	}
 	if s.Done = c.owed(0) == 0 || !s.Passed || s.shorten(t, &c); s.Done {
 		s.Changed, c.Gaps = s.Changed || c.owed(0) != 0, [len(c.Gaps)]Gap{}
@@ -118,7 +118,7 @@ func (s Settlement) Step(t *Tx, local time.Time) (Settlement, error) {
 // returns true if it has written nothing, and no row is left.
 func (s *Settlement) shorten(t *Tx, c *Calendar) (done bool) {
 	n, done := 0, true
-	t.base.Scan(s.from, End(string([]byte{expiryKeys})), false, func(index string, _ []byte) bool {
+	t.base.Scan(s.from, lastIndexRow, false, func(index string, _ []byte) bool {
 		if s.from, n = index, n+1; n > scanRows {
 			done = false
 			return false

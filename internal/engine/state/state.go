@@ -68,6 +68,14 @@ func (v *View) Close() {
 	}
 }
 
+// optional returns the rows for reads that the group can do without; see OptionalRows.
+func (v *View) optional() Rows {
+	if rows, ok := v.snapshot.(OptionalRows); ok {
+		return rows.Optional()
+	}
+	return v
+}
+
 // Outcome is the end of a request.
 type Outcome struct {
 	Session codec.SessionID

@@ -25,6 +25,12 @@ type Snapshot interface {
 	Close() error
 }
 
+// OptionalRows is a Snapshot whose Store refuses commits after a read has met damage.
+type OptionalRows interface {
+	// Optional returns the same rows for reads that the group can do without. Damage fails only the read.
+	Optional() Rows
+}
+
 // Copy is rows that outlive the process.
 type Copy interface {
 	Snapshot

@@ -117,7 +117,7 @@ func (d *Store) Snapshot() (state.Snapshot, error) {
 	defer d.whole.RUnlock()
 	epoch := d.cache.epoch.Load()
 	rows := d.db.NewSnapshot()
-	return &diskRows{d, rows, epoch, d.add(rows)}, nil
+	return &diskRows{disk: d, rows: rows, epoch: epoch, part: d.add(rows)}, nil
 }
 
 type diskRows struct {
@@ -125,6 +125,15 @@ type diskRows struct {
 	rows  *pebble.Snapshot
 	epoch uint64 // see cache
 	*part
+
+	optional bool
+}
+
+// Optional implements state.OptionalRows. Store.Damaged still reports the damage.
+func (r *diskRows) Optional() state.Rows {
+	optional := *r
+	optional.optional = true
+	return &optional
 }
 
 func (r *diskRows) Close() error { return r.disk.drop(r.part) }
@@ -144,7 +153,7 @@ func (r *diskRows) check(err error) {
 	if err == nil {
 		return
 	}
-	if pebble.IsCorruptionError(err) {
+	if pebble.IsCorruptionError(err) && !r.optional {
 		r.disk.fail(err)
 	}
 	panic(state.Abort{Err: fmt.Errorf("read a row: %w", err)})
