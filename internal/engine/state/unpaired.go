@@ -6,15 +6,17 @@ import (
 	"sync"
 )
 
-// Pairing names two ranges of rows by their prefixes. A row of the first is paired if the second has a row whose key ends
-// in the same way. A queue has its jobs in the first range, and a partner for each job that has to wait.
+// Pairing names two ranges of rows by their prefixes. A row of the first is paired if the second has a row whose key has
+// the same end. A queue has its jobs in the first range, and a partner for each job that has to wait. All ends are below lastEnd.
 type Pairing struct{ Rows, Partners string }
+
+const lastEnd = "\xff"
 
 // Unpaired calls yield, in order, with the ends of the keys of the rows that have no partner. It may stop at the first
 // paired row behind until, which is such an end, too. It records no read.
 //
-// The node remembers how far it has searched, and then looks only at the keys that have changed. So the cost does not
-// grow with the paired rows, nor with the deleted rows that the disk still has.
+// The node remembers how far it has searched, and then looks only at the keys that have changed. So calls that follow each
+// other do not pass the paired rows again, nor the deleted rows that the disk still has.
 func (t *Tx) Unpaired(p Pairing, until string, yield func(end string) bool) {
 	t.check()
 	t.Step() // a disk may fail
@@ -30,12 +32,15 @@ func (t *Tx) Unpaired(p Pairing, until string, yield func(end string) bool) {
 	if view != nil && t.state != nil {
 		known = t.state.search(p, view, until)
 	}
-	ends := slices.Concat(known.found, slices.DeleteFunc(written, func(end string) bool { return !known.covers(end) }))
+	ends := slices.Concat(known.found, written)
 	slices.Sort(ends)
-	stopped := slices.ContainsFunc(slices.Compact(ends), func(end string) bool { return p.unpaired(t.rows, end) && !emit(end) })
-	if !stopped && !known.whole {
-		p.scan(t.rows, known.next, until, emit)
+	ends = slices.Compact(ends)
+	searched := func(s span) bool {
+		return !slices.ContainsFunc(ends, func(end string) bool { return s.has(end) && p.unpaired(t.rows, end) && !emit(end) })
 	}
+	scanned := func(s span) bool { return p.scan(t.rows, s, until, emit) == s.to }
+	_ = searched(span{"", known.next}) && scanned(span{known.next, known.paired.from}) &&
+		searched(known.paired) && scanned(span{known.paired.to, lastEnd})
 	t.Done()
 }
 
@@ -75,38 +80,37 @@ func (p Pairing) unpaired(rows Rows, end string) bool {
 	return !paired
 }
 
-// scan yields the unpaired rows from one on. It returns the row at which it has stopped, or whole if there are no more.
-func (p Pairing) scan(rows Rows, from, until string, yield func(end string) bool) (next string, whole bool) {
-	whole = true
-	rows.Scan(p.Rows+from, End(p.Rows), false, func(key string, _ []byte) bool {
-		next = key[len(p.Rows):]
-		if _, paired := rows.Get(p.Partners + next); paired {
-			whole = next <= until
-		} else {
-			whole = yield(next)
+// scan yields the unpaired rows in a range of ends. It returns the row at which it has stopped, or the end of the range.
+func (p Pairing) scan(rows Rows, s span, until string, yield func(end string) bool) (next string) {
+	if next = s.to; s.from == s.to {
+		return next
+	}
+	rows.Scan(p.Rows+s.from, p.Rows+s.to, false, func(key string, _ []byte) bool {
+		end := key[len(p.Rows):]
+		if _, paired := rows.Get(p.Partners + end); paired && end > until || !paired && !yield(end) {
+			next = end
 		}
-		return whole
+		return next == s.to
 	})
-	return next, whole
+	return next
 }
 
 // search has the first unpaired rows of one version of the state. It never changes once others can see it.
 type search struct {
 	version uint64
-	found   []string // all unpaired rows that it covers, in order
-	next    string   // it covers the rows before this one
-	whole   bool     // it covers all rows
-	passed  int      // about how many rows, also deleted ones, a new search would pass
+	found   []string // all unpaired rows before next, in order
+	next    string
+	paired  span // has no unpaired rows, and does not begin before next. It outlasts a burst of more than maxFound rows
+	cost    int  // of a new search, in entries whose changes can be read in that time
 }
 
 const (
-	maxFound    = 32   // rows of a search
-	maxSearches = 4096 // that a node remembers
-	// changesPerRow is how many entries' changes can be read in the time in which a search passes a row.
-	changesPerRow = 16
+	maxFound    = 32      // rows of a search
+	maxSearches = 1 << 13 // that a node remembers
+	maxPrefix   = 1 << 10 // bytes of a prefix whose search is remembered
+	// rowCost is the cost of passing a row. Passing a deleted row costs 1.
+	rowCost = 16
 )
-
-func (s *search) covers(end string) bool { return s.whole || end < s.next }
 
 // searches has the newest search of each Pairing.
 type searches struct {
@@ -122,21 +126,30 @@ func (s *State) search(p Pairing, view *View, until string) search {
 	s.mu.Lock()
 	changes, remembered := s.recent.since(min(known.version, view.At.Version))
 	s.mu.Unlock()
-	if !ok || !remembered || len(changes) > (known.passed+1)*changesPerRow || !known.move(p, view, changes) {
+	if !ok || !remembered || len(changes) > known.cost+rowCost || !known.move(p, view, changes) {
 		known = search{}
 	}
-	known.version = view.At.Version
-	if !known.whole && len(known.found) < maxFound/2 {
-		known.next, known.whole = p.scan(counted{view, &known.passed}, known.next, until, func(end string) bool {
-			if len(known.found) == maxFound {
-				return false
-			}
-			known.found = append(known.found, end)
-			return true
-		})
+	if known.version = view.At.Version; len(known.found) < maxFound/2 {
+		known.extend(p, view, until)
 	}
 	s.searches.keep(p, known)
 	return known
+}
+
+// extend searches on, until it has maxFound rows.
+func (s *search) extend(p Pairing, view *View, until string) {
+	rows := counted{view, &s.cost}
+	add := func(end string) bool {
+		if len(s.found) == maxFound {
+			return false
+		}
+		s.found = append(s.found, end)
+		return true
+	}
+	if s.next = p.scan(rows, span{s.next, s.paired.from}, until, add); s.next == s.paired.from {
+		s.next = p.scan(rows, span{s.paired.to, lastEnd}, until, add)
+		s.paired = span{s.next, s.next}
+	}
 }
 
 // move makes a search right for a view, which may be older or newer. changes begin behind the older of the two. move
@@ -150,51 +163,70 @@ func (s *search) move(p Pairing, view *View, changes []change) bool {
 			}
 			end, ok := strings.CutPrefix(key, p.Rows)
 			if ok {
-				s.passed++
+				s.cost++
 			} else {
 				end, ok = strings.CutPrefix(key, p.Partners)
 			}
-			if ok && s.covers(end) {
+			if ok && end < s.paired.to {
 				changed = append(changed, end)
 			}
 		}
 	}
 	slices.Sort(changed)
-	changed = slices.Compact(changed)
+	s.recheck(p, view, slices.Compact(changed))
+	return true
+}
+
+// recheck looks at rows that have changed. They are in order.
+func (s *search) recheck(p Pairing, view *View, changed []string) {
 	found := slices.DeleteFunc(slices.Clone(s.found), func(end string) bool { _, ok := slices.BinarySearch(changed, end); return ok })
-	for i, added := 0, 0; i < len(changed) && added <= maxFound; i++ {
+	for i, added := 0, 0; i < len(changed) && changed[i] < s.next && added <= maxFound; i++ {
 		if p.unpaired(view, changed[i]) {
 			found, added = append(found, strings.Clone(changed[i])), added+1 // the key is a part of a long text
 		}
 	}
 	slices.Sort(found)
 	if s.found = found; len(found) > maxFound {
-		s.found, s.next, s.whole = found[:maxFound], found[maxFound], false
+		if s.paired.from == s.paired.to {
+			s.paired = span{found[len(found)-1] + "\x00", s.next}
+		}
+		s.found, s.next = found[:maxFound], found[maxFound]
 	}
-	return true
+	for _, end := range slices.Backward(changed) {
+		if s.paired.has(end) && p.unpaired(view, end) {
+			s.paired.from = end + "\x00"
+		}
+	}
 }
 
 // keep remembers a search, unless a newer one is known.
 func (all *searches) keep(p Pairing, s search) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	old, ok := all.of[p]
-	if !ok && (all.of == nil || len(all.of) >= maxSearches) {
+	old, known := all.of[p]
+	if s.version < old.version || len(p.Rows) > maxPrefix {
+		return
+	}
+	if all.of == nil {
 		all.of = map[Pairing]search{}
 	}
-	if s.version >= old.version {
-		s.found = slices.Clip(s.found)
-		all.of[p] = s
+	if !known && len(all.of) >= maxSearches {
+		for other := range all.of { // any
+			delete(all.of, other)
+			break
+		}
 	}
+	s.found = slices.Clip(s.found)
+	all.of[p] = s
 }
 
-// counted counts the calls of Get.
+// counted adds the cost of a row for each call of Get.
 type counted struct {
 	Rows
-	n *int
+	cost *int
 }
 
 func (c counted) Get(key string) ([]byte, bool) {
-	*c.n++
+	*c.cost += rowCost
 	return c.Rows.Get(key)
 }

@@ -181,3 +181,32 @@ func TestUnpairedPassesRowsOnce(t *testing.T) {
 	}
 	require.Less(t, p.reads, 2000)
 }
+
+// Bursts of many unpaired rows do not make a node forget the paired rows behind them.
+func TestUnpairedAfterBursts(t *testing.T) {
+	p := newPairs(t)
+	p.call(func(tx *state.Tx) {
+		for i := range 5000 {
+			tx.Set(pairing.Rows+fmt.Sprint("b", i), nil, 0)
+			tx.Set(pairing.Partners+fmt.Sprint("b", i), nil, 0)
+		}
+	})
+	p.apply()
+	require.Empty(t, firstUnpaired(p.view(), 1, "z"))
+	p.reads = 0
+	for burst := range 3 {
+		p.call(func(tx *state.Tx) {
+			for i := range 50 {
+				tx.Set(pairing.Rows+fmt.Sprint("a", burst, i), nil, 0)
+			}
+		})
+		p.apply()
+		for range 50 {
+			p.call(func(tx *state.Tx) { tx.Delete(pairing.Rows + firstUnpaired(tx, 1, "z")[0]) })
+		}
+		p.call(func(tx *state.Tx) { require.Empty(t, firstUnpaired(tx, 1, "z")) })
+		p.apply()
+		require.Empty(t, firstUnpaired(p.view(), 1, "z"))
+	}
+	require.Less(t, p.reads, 5000)
+}
