@@ -124,6 +124,8 @@ func (q *queue) correct(tx *machine.Tx, stale []urgentKey, room int) {
 		q.urgent.Delete(tx, k)
 		if j, ok := q.jobs.Get(tx, k.Key.Key); ok {
 			q.urgent.Set(tx, urgentKey{k.By, turnKey{j.At, k.Key.Key}}, struct{}{})
+		} else {
+			q.freeKey(tx, k.Key.Key)
 		}
 	}
 }

@@ -284,3 +284,43 @@ func TestWrongPriority(t *testing.T) {
 		require.ErrorContains(t, err, "use 0 to 3")
 	}
 }
+
+// A refusal of the last step neither repeats a job nor changes its end. A lock is released when the group takes that.
+func TestLastStepIsRepeated(t *testing.T) {
+	for _, failure := range []error{nil, errors.New("no")} {
+		for _, retention := range []time.Duration{0, time.Hour} {
+			synctest.Test(t, func(t *testing.T) {
+				m := machine.New("m")
+				q := NewQueue[int](m, "jobs").With(QueueOptions{MaxTries: 1, Retention: retention})
+				lock := NewLock(m, "lock").With(LockOptions{Lease: time.Hour})
+				g := machinetest.New(m)
+				h, id := &refusingHost{Host: g, err: state.ErrTemporary}, ""
+				commit(t, g, func(tx *machine.Tx) { id = q.Submit(tx, 1, time.Time{}) })
+				workFor(t, h, q, time.Minute, func(Job[int]) error { h.until = time.Now().Add(time.Second / 2); return failure })
+				require.NoError(t, lock.Do(t.Context(), h, "a", func(context.Context, uint64) error { h.until = time.Now().Add(time.Second / 2); return nil }))
+				commit(t, g, func(tx *machine.Tx) {
+					s, _ := q.Get(tx, id)
+					require.Equal(t, []any{failure != nil, failure != nil}, []any{s.State == JobFailed, s.Error == "no"})
+					_, held := lock.Holder(tx)
+					require.False(t, held)
+				})
+			})
+		}
+	}
+}
+
+// The tries before a Retry do not count, however long the backoffs after it are.
+func TestRetryWithLongBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := machine.New("m")
+		q := NewQueue[int](m, "jobs").With(QueueOptions{MaxTries: 3, Backoff: 20 * day})
+		g := machinetest.New(m)
+		id, tries := "", []int(nil)
+		commit(t, g, func(tx *machine.Tx) { id = q.Submit(tx, 1, time.Time{}) })
+		for range 2 {
+			workFor(t, g, q, 100*day, func(j Job[int]) error { tries = append(tries, j.Tries); return errors.New("no") })
+			commit(t, g, func(tx *machine.Tx) { require.True(t, q.Retry(tx, id)) })
+		}
+		require.Equal(t, []int{1, 2, 3, 1, 2, 3}, tries)
+	})
+}

@@ -73,24 +73,27 @@ func closedError(ctx context.Context, err error) error {
 	return err
 }
 
-// take calls a procedure that takes a lock or job. asked is when the successful request was sent. If ctx ends first, take
-// returns an error. The request may still take effect then. So giveBack gets the result, and take waits for giveBack up to
-// a limit.
-func take[A, R any](ctx context.Context, h machine.Host, p *machine.Procedure[A, R], a A, limit time.Duration, giveBack func(context.Context, R)) (r R, asked time.Time, err error) {
-	l := &state.Lease{Asked: time.Now(), Late: func(outcome func() ([]byte, bool)) {
-		finish(ctx, limit, func(ctx context.Context) {
-			var r R
-			if answer, ok := outcome(); ok && value.Decode(answer, &r) == nil {
-				giveBack(ctx, r)
-			}
-		})
-	}}
+// take runs a call that takes a lock or job. asked is when the successful request was sent, or earlier. If ctx ends first,
+// take returns an error. The request may still take effect then. So giveBack gets the result, and take waits for giveBack
+// up to a limit.
+//
+// A call that runs as an Update has no answer. It returns the result of its last run also with an error.
+func take[R any](ctx context.Context, call func(context.Context) (R, error), limit time.Duration, giveBack func(context.Context, R)) (r R, asked time.Time, err error) {
+	var outcome func() ([]byte, bool)
+	l := &state.Lease{Asked: time.Now(), Late: func(f func() ([]byte, bool)) { outcome = f }}
 	if err := ctx.Err(); err != nil {
 		return r, l.Asked, err
 	}
-	r, err = p.Call(state.WithLease(ctx, l), h, a)
-	if err == nil && ctx.Err() != nil {
-		finish(ctx, limit, func(ctx context.Context) { giveBack(ctx, r) })
+	r, err = call(state.WithLease(ctx, l))
+	switch late := r; {
+	case outcome != nil:
+		finish(ctx, limit, func(ctx context.Context) {
+			if answer, ok := outcome(); ok && (len(answer) == 0 || value.Decode(answer, &late) == nil) {
+				giveBack(ctx, late)
+			}
+		})
+	case err == nil && ctx.Err() != nil:
+		finish(ctx, limit, func(ctx context.Context) { giveBack(ctx, late) })
 		err = ctx.Err()
 	}
 	return r, l.Asked, err
@@ -141,16 +144,24 @@ func (l *lease) keep(ctx context.Context, lose context.CancelCauseFunc) {
 	defer expiry.Stop()
 	tick := time.NewTicker(l.hold / 4)
 	defer tick.Stop()
+	look := time.NewTicker(hold / 4) // at the wall clock, however long the lease is
+	defer look.Stop()
 	for {
+		due := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+			due = true
+		case <-look.C:
 		}
 		sent := time.Now()
 		if wall := sent.Round(0).Sub(l.asked.Round(0)); wall-sent.Sub(l.asked) > maxClockDrift && wall > safe {
 			lose(ErrLost)
 			return
+		}
+		if !due {
+			continue
 		}
 		switch err := l.renew(ctx); {
 		case err == nil:

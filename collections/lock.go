@@ -139,9 +139,12 @@ func (l *Lock) do(ctx context.Context, h machine.Host, name string, try bool, f 
 	release := func(ctx context.Context, token uint64) {
 		ctx, cancel := context.WithTimeout(ctx, l.lease)
 		defer cancel()
-		_, _ = releaseLock.Call(ctx, h, lockArgument{Lock: a.Lock, Holder: holder{token, name}}) // otherwise the lease expires
+		_ = retry(ctx, h, l.name, func() error { // if it fails, the lease expires
+			_, err := releaseLock.Call(ctx, h, lockArgument{Lock: a.Lock, Holder: holder{token, name}})
+			return err
+		})
 	}
-	token, asked, err := take(ctx, h, takeLock, a, 0, release)
+	token, asked, err := take(ctx, func(ctx context.Context) (uint64, error) { return takeLock.Call(ctx, h, a) }, 0, release)
 	if errors.Is(err, ErrHeld) {
 		return ErrHeld
 	}

@@ -14,16 +14,15 @@ import (
 // refused has the pauses between the calls of retry.
 var refused = QueueOptions{Backoff: 100 * time.Millisecond, MaxBackoff: 5 * time.Second}
 
-// retry calls f for a queue until it succeeds, ctx ends or the Host fails. It logs the first refusal.
-func retry(ctx context.Context, h machine.Host, queue string, f func() error) error {
+// retry calls f for a queue or lock until ctx ends, or the error of f is not state.ErrTemporary. It logs the first refusal.
+func retry(ctx context.Context, h machine.Host, table string, f func() error) error {
 	for failures := 1; ; failures++ {
 		err := f()
-		temporary := errors.Is(err, state.ErrTemporary) || errors.As(err, new(*machine.RejectedError))
-		if !temporary || ctx.Err() != nil || errors.Is(err, state.ErrClosed) {
+		if !errors.Is(err, state.ErrTemporary) || ctx.Err() != nil || errors.Is(err, state.ErrClosed) {
 			return err
 		}
 		if failures == 1 {
-			logger(ctx, h).Warn("the group has refused a step of a queue, and is asked again", "queue", queue, "err", err)
+			logger(ctx, h).Warn("the group has refused a step of a job or lock, and is asked again", "table", table, "err", err)
 		}
 		if err := sleep(ctx, refused.backoff(failures)); err != nil {
 			return err

@@ -21,8 +21,8 @@ type Schedule struct {
 	// Cron has the five fields of a crontab: minute, hour, day of the month, month, and day of the week. "30 3 * * mon-fri"
 	// means 3:30 on working days. @hourly, @daily, @weekly, @monthly and @yearly work, too.
 	//
-	// If the zone's clocks skip 2:30, its job comes at 3:30. If they show 2:30 twice, the job comes the first time.
-	// A line for all hours goes on through both changes.
+	// If the zone's clocks skip 2:30, its job comes at 3:30. Several skipped times get one job together. If the clocks show
+	// 2:30 twice, the job comes the first time. A line for all hours goes on through both changes.
 	Cron string
 	// Zone is the time zone of Cron, such as "Europe/Berlin". On a system without a database of zones, import time/tzdata.
 	// Default: UTC.
@@ -68,13 +68,15 @@ func (q *Queue[T]) Every(ctx context.Context, h machine.Host, s Schedule, f func
 	if err != nil {
 		return fmt.Errorf("%s: schedule %q: %w", q.q.name, s.Name, err)
 	}
+	ctx, done := untilClose(ctx, h)
+	defer done()
 	r := &recurrence[T]{s, times, q, mapAt[string, scheduleRow](q.q.table, schedulePart), f}
 	for step := r.begin; ; step = r.advance {
-		if err := retry(ctx, h, q.q.name, func() error { return h.Update(ctx, step) }); err != nil {
-			return err
+		if err = retry(ctx, h, q.q.name, func() error { return h.Update(ctx, step) }); err == nil {
+			err = r.wait(ctx, h)
 		}
-		if err := r.wait(ctx, h); err != nil {
-			return err
+		if err != nil {
+			return closedError(ctx, err)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/machine"
 	"github.com/logmesh/logmesh/machine/machinetest"
 )
@@ -183,7 +184,7 @@ func TestEveryOutlastsRefusals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRecurring(t)
 		r.run(time.Minute, hourly)
-		r.Host = &refusingHost{Host: r.Host, until: r.began.Add(150 * time.Minute), err: &machine.RejectedError{}}
+		r.Host = &refusingHost{Host: r.Host, until: r.began.Add(150 * time.Minute), err: state.ErrTemporary}
 		require.Equal(t, hours(1, 2, 3), r.run(3*time.Hour, hourly))
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/internal/engine/value"
 	"github.com/logmesh/logmesh/machine"
 )
@@ -90,22 +91,23 @@ func (q *Queue[T]) Work(ctx context.Context, h machine.Host, f func(ctx context.
 // next waits for a job, and takes it. asked is when the successful request was sent.
 func (q *Queue[T]) next(ctx context.Context, h machine.Host) (t taken, asked time.Time, err error) {
 	a := queueArgument{Queue: q.q.place(), After: q.options.Lease}
-	t, asked, err = take(ctx, h, takeJob, a, patience, func(ctx context.Context, t taken) { q.handBack(ctx, h, t, 0) })
-	if !errors.As(err, new(*machine.RejectedError)) {
-		return t, asked, err
-	}
-	// A program of a release may have added a job that does not fit into an entry twice. An Update needs no answer.
-	refusal := err
-	asked = time.Now()
-	if h.Update(ctx, func(tx *machine.Tx) (err error) {
-		if t, err = dispatch(tx, a); err != nil {
-			return refusal
+	return take(ctx, func(ctx context.Context) (t taken, err error) {
+		if t, err = takeJob.Call(ctx, h, a); !errors.As(err, new(*machine.RejectedError)) {
+			return t, err
 		}
-		return nil
-	}) != nil {
-		return t, asked, refusal
-	}
-	return t, asked, nil
+		// A program of a release may have added a job that does not fit into an entry twice. An Update needs no answer.
+		refusal := fmt.Errorf("%w: %w", state.ErrTemporary, err)
+		err = h.Update(ctx, func(tx *machine.Tx) (err error) {
+			if t, err = dispatch(tx, a); err != nil {
+				return refusal
+			}
+			return nil
+		})
+		if err != nil {
+			err = cmp.Or(ctx.Err(), refusal)
+		}
+		return t, err
+	}, patience, func(ctx context.Context, t taken) { q.handBack(ctx, h, t, 0) })
 }
 
 // try runs f for a job. Then it ends the job, or returns it to the queue.
@@ -113,11 +115,13 @@ func (q *Queue[T]) try(ctx context.Context, h machine.Host, j Job[T], asked time
 	a := renewal(q.q.place(), j.taken, q.options.Lease)
 	handBack := func(ctx context.Context) { q.handBack(ctx, h, j.taken, 0) }
 	done := func(ctx context.Context) {
-		if q.options.Retention == 0 {
-			_, _ = endJob.Call(ctx, h, a)
-			return
-		}
-		_ = h.Update(ctx, func(tx *machine.Tx) error { return q.Done(tx, j) }) // the leader's program may not know Retention
+		_ = retry(ctx, h, q.q.name, func() error {
+			if q.options.Retention == 0 {
+				_, err := endJob.Call(ctx, h, a)
+				return err
+			}
+			return h.Update(ctx, func(tx *machine.Tx) error { return q.Done(tx, j) }) // the leader's program may not know Retention
+		})
 	}
 
 	end := handBack
@@ -220,16 +224,25 @@ func (q *Queue[T]) giveBack(ctx context.Context, h machine.Host, t taken, change
 	ctx, cancel := context.WithTimeout(ctx, q.options.Lease)
 	defer cancel()
 	// It is an Update, so that the leader's program need not know it. If it fails, the lease expires.
-	_ = h.Update(ctx, func(tx *machine.Tx) error {
-		j, err := q.q.take(tx, t.ID, t.Tries)
-		return change(tx, j, err)
+	_ = retry(ctx, h, q.q.name, func() error {
+		return h.Update(ctx, func(tx *machine.Tx) error {
+			if d, _ := q.q.details.Get(tx, t.ID); d.Returned == t.Tries {
+				return nil // a request with an unknown outcome has done it
+			}
+			j, err := q.q.take(tx, t.ID, t.Tries)
+			return change(tx, j, err)
+		})
 	})
 }
 
 // again returns a job that take has removed to the queue.
 func (q *queue) again(tx *machine.Tx, id string, j job, d details, after time.Duration) {
 	d.Returned = j.Tries
-	q.details.SetFor(tx, id, q.fitted(d, j), addDurations(after, keepFree))
+	keep := addDurations(after, keepFree)
+	q.details.SetFor(tx, id, q.fitted(d, j), keep)
+	if free, ok := q.free.Get(tx, id); ok {
+		q.free.SetFor(tx, id, free, keep)
+	}
 	j.At = groupTime(tx).Add(after)
 	q.add(tx, id, j)
 }

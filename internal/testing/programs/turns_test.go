@@ -14,6 +14,7 @@ import (
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/collections"
+	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/machine"
 )
 
@@ -150,5 +151,47 @@ func TestImpatience(t *testing.T) {
 			}), context.Canceled)
 			require.Less(t, time.Since(began), time.Second, "job %d", i)
 		}
+	})
+}
+
+// olderLeader refuses to take a lock with options, as a leader of a release does.
+type olderLeader struct{ machine.Host }
+
+func (h olderLeader) Call(ctx context.Context, procedure string, argument []byte) ([]byte, error) {
+	if procedure == "collections.lock.take" {
+		return nil, state.ErrOlder
+	}
+	return h.Host.Call(ctx, procedure, argument)
+}
+
+// A caller that gives up does not keep a lock with a long lease, also if it takes the lock by an Update.
+func TestGivingUpBesideOlderLeader(t *testing.T) {
+	m := machine.New("m")
+	lock := collections.NewLock(m, "lock").With(collections.LockOptions{Lease: time.Hour})
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, []*machine.Machine{m})
+		c.lead(c.nodes[0])
+		nothing := func(context.Context, uint64) error { return nil }
+		for i := range 20 {
+			impatient, cancel := context.WithTimeout(t.Context(), time.Duration(i)*500*time.Microsecond)
+			_ = lock.Do(impatient, olderLeader{c.nodes[1].group}, "impatient", nothing)
+			cancel()
+			time.Sleep(time.Second) // in a bubble
+			require.NoError(t, lock.TryDo(t.Context(), c.nodes[0].group, "next", nothing), "try %d", i)
+		}
+	})
+}
+
+// Every ends with its group.
+func TestEveryEndsAtClose(t *testing.T) {
+	m := machine.New("m")
+	jobs := collections.NewQueue[time.Time](m, "jobs")
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, []*machine.Machine{m})
+		began := time.Now()
+		time.AfterFunc(time.Second, func() { assert.NoError(t, c.nodes[1].Close()) })
+		err := jobs.Every(t.Context(), c.nodes[1].group, collections.Schedule{Name: "yearly", Cron: "@yearly"}, func(at time.Time) time.Time { return at })
+		require.ErrorIs(t, err, logmesh.ErrClosed)
+		require.Less(t, time.Since(began), 5*time.Second)
 	})
 }
