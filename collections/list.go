@@ -51,8 +51,8 @@ func (e ends) at(i int) int64 {
 // Len returns the number of elements. It reads one row.
 func (l *List[T]) Len(v machine.View) int { e := l.bounds(v); return int(e.Next - e.First) }
 
-// Append adds x at the end. It reads one row and writes two. Concurrent Updates that append
-// to the same list conflict; procedures do not.
+// Append adds x at the end. Its times lose their zones, as in Map.Set. It reads one row and writes two.
+// Concurrent Updates that append to the same list conflict; procedures do not.
 func (l *List[T]) Append(tx *machine.Tx, x T) {
 	e := l.bounds(tx)
 	l.put(tx, e.Next, x, (*value.Elements).Add)

@@ -24,7 +24,7 @@ func NewPriorityQueue[K, P comparable](m *machine.Machine, name string, of ...an
 }
 
 // Set adds k with priority p, or changes its priority. It reads one row and writes up to
-// three.
+// three. Times come back in UTC, and -0 as 0. A priority with a time outside the years 0 to 9999 is an error.
 func (q *PriorityQueue[K, P]) Set(tx *machine.Tx, k K, p P) {
 	q.Delete(tx, k)
 	q.of.Set(tx, k, p)

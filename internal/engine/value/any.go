@@ -3,6 +3,7 @@ package value
 import (
 	"fmt"
 	"math"
+	"math/big"
 	"reflect"
 
 	"github.com/fxamacker/cbor/v2"
@@ -78,7 +79,7 @@ func (in *inspector) inspect(v reflect.Value, depth int) error {
 			return nil
 		}
 		for k, x := range v.Seq2() {
-			if k.Kind() == reflect.Interface && !k.IsNil() && hasParts(k.Elem().Type()) {
+			if k.Kind() == reflect.Interface && !k.IsNil() && (hasParts(k.Elem().Type()) || isBig(k.Elem())) {
 				return errKey(k.Elem().Type())
 			}
 			if err := in.inspect(k, depth+1); err != nil {
@@ -103,6 +104,15 @@ func (in *inspector) inspect(v reflect.Value, depth int) error {
 
 func errKey(t reflect.Type) error {
 	return fmt.Errorf("an any has a map with keys of type %v, and could not be decoded: use text or numbers as keys", t)
+}
+
+// isBig reports whether v is an integer that an any gets as a big.Int, which cannot be a key.
+func isBig(v reflect.Value) bool {
+	if !v.CanInterface() {
+		return false
+	}
+	x, ok := v.Interface().(*big.Int)
+	return ok && x != nil && !x.IsInt64() && !x.IsUint64()
 }
 
 // hasParts reports whether CBOR encodes values of a type as a map or list.

@@ -1,7 +1,7 @@
 // Package value encodes the values that users store and send, as CBOR, and the errors of their functions, as text.
 //
 // CheckType refuses types whose values would not come back whole. Values of all other types do,
-// except for unexported fields and the location of times.
+// except for what docs/guarantees.md lists, such as unexported fields and the zone of times.
 package value
 
 import (
@@ -53,8 +53,9 @@ func must[T any](x T, err error) T {
 	return x
 }
 
-// Encode encodes a value. Equal values have equal encodings. It fails if the value contains itself,
-// or an any in it has a value of a type that CheckType refuses.
+// Encode encodes a value. Equal values have equal encodings. A time loses its zone and its monotonic reading, and the zero
+// time is null. Encode fails if the value contains itself, if it has a time outside the years 0 to 9999, or if
+// an any in it has a value of a type that CheckType refuses.
 func Encode[T any](x T) (data []byte, err error) {
 	defer recovered(&err, "encode")
 	mode := plain
