@@ -166,6 +166,11 @@ func (c *Client) PutAll(ctx context.Context, items []Item) (Written, error) {
 	return call[Written](ctx, c, post("/v1/kv", Items{items}))
 }
 
+// Transaction changes several keys.
+func (c *Client) Transaction(ctx context.Context, t Transaction) (Written, error) {
+	return call[Written](ctx, c, post("/v1/transaction", t))
+}
+
 // Delete removes a key.
 func (c *Client) Delete(ctx context.Context, key string) (Written, error) {
 	return call[Written](ctx, c, request{method: http.MethodDelete, path: transport.KeyPath(key)})
@@ -196,6 +201,9 @@ func (c *Client) Scan(ctx context.Context, q ScanQuery) (Page, error) {
 	}
 	if q.KeysOnly {
 		v.Set("keys_only", "true")
+	}
+	if q.Lifetimes {
+		v.Set("lifetimes", "true")
 	}
 	return call[Page](ctx, c, request{path: "/v1/kv", query: v})
 }

@@ -209,6 +209,9 @@ func (s *Server) scanOf(r *http.Request) (q ScanQuery, err error) {
 	if q.Limit, err = numberOf(r, "limit", defaultItems, 1, MaxPage); err != nil {
 		return q, err
 	}
+	if q.Lifetimes, err = boolOf(r, "lifetimes"); err != nil {
+		return q, err
+	}
 	q.KeysOnly, err = boolOf(r, "keys_only")
 	return q, err
 }

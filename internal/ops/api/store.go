@@ -67,6 +67,7 @@ type ScanQuery struct {
 	After    string // only keys above it; empty: from the first
 	Limit    int    // 0: 100; at most MaxPage
 	KeysOnly bool
+	Lifetimes bool // the releases refuse it
 	Read     Read
 }
 
@@ -75,6 +76,8 @@ type Page struct {
 	Items []Item      `json:"items"`
 	More  bool        `json:"more"` // there are more keys after the last item
 	Index codec.Index `json:"index"`
+
+	Lifetimes map[string]Span `json:"lifetimes,omitempty"` // if they are asked for: the time left, for each key that expires
 }
 
 // Item is a key with its value.
@@ -164,6 +167,14 @@ func (s groupStore) Scan(ctx context.Context, q ScanQuery) (page Page, err error
 		for i, p := range pairs {
 			if page.Items[i].Key = p.Key; !q.KeysOnly {
 				page.Items[i].Value = p.Value
+			}
+		}
+		if q.Lifetimes {
+			page.Lifetimes = map[string]Span{}
+			for _, p := range pairs {
+				if left := kv.Lifetime(view, p.Key); left != 0 {
+					page.Lifetimes[p.Key] = Span(left)
+				}
 			}
 		}
 	})

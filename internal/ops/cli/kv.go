@@ -33,6 +33,7 @@ type record struct {
 	Key    string  `json:"key"`
 	Value  *string `json:"value,omitempty"`
 	Base64 []byte  `json:"value_base64,omitempty"`
+	For api.Span `json:"for,omitempty"` // only with --lifetimes, because the releases refuse the field
 }
 
 func recordOf(key string, value []byte) record {
@@ -217,13 +218,18 @@ KEY OLD, and the key is removed.`,
 
 func (a *app) kvScan() *cobra.Command {
 	var q api.ScanQuery
+	var withLifetimes bool
 	cmd := &cobra.Command{
 		Use:         "scan [PREFIX]",
 		Annotations: takesText,
 		Short:       "List keys in byte order, with their values",
 		Long: `List keys in byte order with their values. Each line has a key, a tab and the value. Text that is not
-printable is quoted as in Go. --json prints records that "kv import" reads.`,
-		Example: "  logmesh kv scan --keys-only\n  logmesh kv scan src/ --limit 10\n  logmesh kv scan --json > all.ndjson",
+printable is quoted as in Go. --json prints records that "kv import" reads.
+
+With --lifetimes, the record of a key that expires has the time that is left, as "for". Without it, the
+command warns of such keys, because they would never expire after an import. The "kv import" of the
+commits a8dd3db and 4ab3b7f refuses "for".`,
+		Example: "  logmesh kv scan --keys-only\n  logmesh kv scan src/ --limit 10\n  logmesh kv scan --json --lifetimes > all.ndjson",
 		Args:    optionalArg,
 
 		ValidArgsFunction: a.completeFromNode(keyCompletions),
@@ -235,20 +241,31 @@ printable is quoted as in Go. --json prints records that "kv import" reads.`,
 		if len(args) == 1 {
 			q.Prefix = args[0]
 		}
-		q.Read = a.read()
-		return a.eachItem(ctx, c, q, func(item api.Item) error { return a.printItem(item, q.KeysOnly) })
+		if withLifetimes && !a.json {
+			return usagef("--lifetimes needs --json")
+		}
+		q.Read, q.Lifetimes = a.read(), withLifetimes || a.json && !q.KeysOnly
+		store := &lifetimeScanner{Store: c, needed: withLifetimes}
+		defer store.warn(a)
+		return a.eachItem(ctx, store, q, func(item api.Item, lasts api.Span) error {
+			if !withLifetimes {
+				lasts = 0
+			}
+			return a.printItem(item, lasts, q.KeysOnly)
+		})
 	})
 	a.readFlag(cmd)
 	f := cmd.Flags()
 	f.IntVar(&q.Limit, "limit", 0, "maximum number of keys; 0: all")
 	f.StringVar(&q.After, "after", "", "only keys above this `KEY`")
 	f.BoolVar(&q.KeysOnly, "keys-only", false, "list keys without values")
+	f.BoolVar(&withLifetimes, "lifetimes", false, "with --json: print how long each key lasts")
 	return a.jsonFlag(cmd, "print records, one a line: {key, value or value_base64}")
 }
 
 // eachItem reads the pages of a scan and calls do for each item; q.Limit 0 means
 // all. --timeout bounds each page.
-func (a *app) eachItem(ctx context.Context, store api.Store, q api.ScanQuery, do func(api.Item) error) error {
+func (a *app) eachItem(ctx context.Context, store api.Store, q api.ScanQuery, do func(item api.Item, lasts api.Span) error) error {
 	return a.pages(ctx, q.Limit, func(ctx context.Context, size int) (int, bool, error) {
 		q.Limit = size
 		page, err := store.Scan(ctx, q)
@@ -256,7 +273,7 @@ func (a *app) eachItem(ctx context.Context, store api.Store, q api.ScanQuery, do
 			return 0, false, err
 		}
 		for _, item := range page.Items {
-			if err := do(item); err != nil {
+			if err := do(item, page.Lifetimes[item.Key]); err != nil {
 				return 0, false, err
 			}
 			q.After = item.Key
@@ -285,12 +302,14 @@ func (a *app) pages(ctx context.Context, limit int, read func(ctx context.Contex
 	}
 }
 
-func (a *app) printItem(item api.Item, keysOnly bool) (err error) {
+func (a *app) printItem(item api.Item, lasts api.Span, keysOnly bool) (err error) {
 	switch {
 	case a.json && keysOnly:
-		return a.encode(record{Key: item.Key})
+		return a.encode(record{Key: item.Key, For: lasts})
 	case a.json:
-		return a.encode(recordOf(item.Key, item.Value))
+		r := recordOf(item.Key, item.Value)
+		r.For = lasts
+		return a.encode(r)
 	case keysOnly:
 		_, err = fmt.Fprintln(a.out, quoted(item.Key))
 	default:

@@ -18,7 +18,8 @@ func (a *app) kvExport() *cobra.Command {
 		Use:   "export DIR",
 		Short: "Write every value to a file below a directory",
 		Long: `Write every value to a file below DIR. The key is the path of the file. This is the reverse of
-"kv import DIR".
+"kv import DIR". Files have no lifetimes, so the command warns of keys that expire: after an import
+they would stay. "kv scan --json --lifetimes" keeps them.
 
 The export never writes outside DIR. It fails before the first write if a key is not a
 valid path below DIR. Invalid are absolute paths, paths with . or .. or an empty part, and a key that
@@ -59,13 +60,14 @@ func (e *export) run(ctx context.Context, dir string) (err error) {
 		return err
 	}
 	defer e.stage.close()
-	q := api.ScanQuery{Read: e.app.read()}
-	if err := e.app.eachItem(ctx, e.store, q, e.write); err != nil {
+	q, store := api.ScanQuery{Read: e.app.read(), Lifetimes: true}, &lifetimeScanner{Store: e.store}
+	if err := e.app.eachItem(ctx, store, q, e.write); err != nil {
 		return err
 	}
 	if err := e.stage.finish(); err != nil {
 		return err
 	}
+	store.warn(e.app)
 	d := time.Since(began)
 	if e.app.json {
 		return e.app.encode(totals{e.keys, e.bytes, d.Seconds()})
@@ -78,7 +80,7 @@ func (e *export) run(ctx context.Context, dir string) (err error) {
 func (e *export) checkKeys(ctx context.Context) error {
 	files := map[string]bool{}
 	q := api.ScanQuery{KeysOnly: true, Read: e.app.read()}
-	return e.app.eachItem(ctx, e.store, q, func(item api.Item) error {
+	return e.app.eachItem(ctx, e.store, q, func(item api.Item, _ api.Span) error {
 		if err := checkFileKey(item.Key); err != nil {
 			return err
 		}
@@ -120,7 +122,7 @@ func checkFileKey(key string) error {
 }
 
 // write makes one file.
-func (e *export) write(item api.Item) error {
+func (e *export) write(item api.Item, _ api.Span) error {
 	if err := checkFileKey(item.Key); err != nil {
 		return err // the file was written after the check
 	}

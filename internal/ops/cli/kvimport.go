@@ -9,16 +9,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/cli/show"
-	"github.com/logmesh/logmesh/internal/ops/cli/watch"
 )
 
 // totals are those of an import or an export.
@@ -41,7 +37,10 @@ func (a *app) kvImport() *cobra.Command {
 		Short: "Write a tree of files, or records",
 		Long: `Write the files below DIR, with their paths as keys. Or write records from a file or standard
 input. A record is a JSON object that has "key" and "value" or "value_base64". The command also reads
-what "consul kv export" and "etcdctl get --write-out=json" print.
+what "consul kv export" and "etcdctl get --write-out=json" print, without their flags and leases.
+
+A record with "for", as in "for": "10m", has that lifetime from the import on. Other keys never expire,
+also if they replace one that had a lifetime.
 
 All names and records are checked before the first write, except records from a pipe. Keys must be
 UTF-8. Values that are not UTF-8 need "value_base64".
@@ -89,7 +88,7 @@ func (a *app) importAll(ctx context.Context, from string) (sum importSummary, er
 	}
 	defer c.Close()
 	began := time.Now()
-	p := newPipeline(ctx, c, a.timeout)
+	p := newPipeline(ctx, setAll(c), a.timeout)
 	shown, shownAt := painter{w: a.err}, began
 	lost := false
 	readErr := source.each(func(f importItem) error {
@@ -112,7 +111,7 @@ func (a *app) importAll(ctx context.Context, from string) (sum importSummary, er
 				shownAt = time.Now()
 				shown.paint(rateLine(p.keys.Load(), p.sent.Load(), time.Since(began)))
 			}
-			return p.put(f.key, f.value)
+			return p.put(api.Setting{Key: f.key, Value: f.value, For: f.lasts})
 		}
 		return nil
 	})
@@ -137,6 +136,7 @@ func rateLine(keys, bytes int64, d time.Duration) string {
 type importItem struct {
 	key     string
 	value   []byte
+	lasts   api.Span // 0: until it is replaced
 	larger  bool // value above its limit: not read
 	special bool // not a regular file
 	lost    bool // its flags or its lease are not imported
@@ -273,118 +273,4 @@ func readItem(root *os.Root, path string, d fs.DirEntry) (importItem, error) {
 		f.value, f.larger = nil, true
 	}
 	return f, err
-}
-
-// pipeline writes many keys in large transactions, one after the other. It collects the next
-// one meanwhile. If it has nothing to write for linger, it writes what it has.
-type pipeline struct {
-	store   api.Store
-	timeout time.Duration // of one transaction, with its repetitions; 0: none
-
-	mu    sync.Mutex // of next and size
-	next  []api.Item
-	size  int // of next, as in api.MaxBatch
-	ready chan []api.Item
-
-	group *errgroup.Group
-	ctx   context.Context // ends with the first failure
-
-	keys, sent atomic.Int64 // keys, and bytes of values, that are written
-}
-
-// linger is how long a live source may pause before its last keys are written.
-const linger = 200 * time.Millisecond
-
-func newPipeline(ctx context.Context, store api.Store, timeout time.Duration) *pipeline {
-	p := &pipeline{store: store, timeout: timeout, ready: make(chan []api.Item)}
-	p.group, p.ctx = errgroup.WithContext(ctx)
-	p.group.Go(p.run)
-	return p
-}
-
-// put adds a write. Its error says only that the pipeline has ended; wait returns the reason.
-func (p *pipeline) put(key string, value []byte) error {
-	size := len(key) + len(value) + api.ItemBytes
-	if err := p.flush(size); err != nil {
-		return err
-	}
-	p.mu.Lock()
-	p.next, p.size = append(p.next, api.Item{Key: key, Value: value}), p.size+size
-	p.mu.Unlock()
-	return p.ctx.Err()
-}
-
-// flush hands over the next transaction if it has no room for size more bytes.
-func (p *pipeline) flush(size int) error {
-	items := p.take(api.MaxBatch - size)
-	if len(items) == 0 {
-		return nil
-	}
-	select {
-	case p.ready <- items:
-		return nil
-	case <-p.ctx.Done():
-		return p.ctx.Err()
-	}
-}
-
-// take returns the next transaction if it has more than size bytes, and begins another.
-func (p *pipeline) take(size int) (items []api.Item) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.size > size {
-		items, p.next, p.size = p.next, nil, 0
-	}
-	return items
-}
-
-// wait is called once, after the last put.
-func (p *pipeline) wait() error {
-	_ = p.flush(api.MaxBatch) // the group has the reason
-	close(p.ready)
-	return p.group.Wait()
-}
-
-func (p *pipeline) run() error {
-	for more := true; more; {
-		var items []api.Item
-		select {
-		case items, more = <-p.ready:
-		case <-time.After(linger):
-			items = p.take(0)
-		}
-		if len(items) == 0 {
-			continue
-		}
-		if err := p.write(items); err != nil {
-			what := fmt.Sprintf("%q", items[0].Key)
-			if n := len(items); n > 1 {
-				what = fmt.Sprintf("%d keys from %q to %q", n, items[0].Key, items[n-1].Key)
-			}
-			return fmt.Errorf("write %s: %w", what, err)
-		}
-		p.keys.Add(int64(len(items)))
-		for _, item := range items {
-			p.sent.Add(int64(len(item.Value)))
-		}
-	}
-	return nil
-}
-
-// write repeats a transaction that failed or has an unknown outcome. This is safe, because a
-// second write of the same values changes nothing.
-func (p *pipeline) write(items []api.Item) error {
-	ctx, cancel := withTimeout(p.ctx, p.timeout)
-	defer cancel()
-	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
-		_, err := p.store.PutAll(ctx, items)
-		if err == nil || !repeatable(err) || !watch.Wait(ctx, pause) {
-			return err
-		}
-	}
-}
-
-func repeatable(err error) bool {
-	return errors.Is(err, &api.Error{Code: api.CodeNoLeader}) || errors.Is(err, &api.Error{Code: api.CodeUnknown}) ||
-		errors.Is(err, &api.Error{Code: api.CodeTimeout})
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/logmesh/logmesh/internal/ops/api/apitest"
 )
 
+func setting(key string, value []byte) api.Setting { return api.Setting{Key: key, Value: value} }
+
 func TestPipelineFillsTransactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var first []string // keys of the transactions
@@ -23,12 +25,12 @@ func TestPipelineFillsTransactions(t *testing.T) {
 			first = append(first, key)
 			return nil
 		})
-		p := newPipeline(t.Context(), store, 0)
+		p := newPipeline(t.Context(), putAll(store), 0)
 		fits := api.MaxBatch / (api.ItemBytes + 1 + 1000)
 		for i := range 2*fits + 1 {
-			require.NoError(t, p.put(string(rune('a'+i%10)), bytes.Repeat([]byte{byte(i)}, 1000)))
+			require.NoError(t, p.put(setting(string(rune('a'+i%10)), bytes.Repeat([]byte{byte(i)}, 1000))))
 		}
-		require.NoError(t, p.put("large", make([]byte, api.MaxValue)))
+		require.NoError(t, p.put(setting("large", make([]byte, api.MaxValue))))
 		require.NoError(t, p.wait())
 		require.Len(t, first, 4)
 		require.EqualValues(t, 2*fits+2, p.keys.Load())
@@ -43,10 +45,10 @@ func TestPipelineFillsTransactions(t *testing.T) {
 func TestPipelineOfALiveSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &apitest.Store{}
-		p := newPipeline(t.Context(), store, 0)
+		p := newPipeline(t.Context(), putAll(store), 0)
 		for i := range 5 {
-			require.NoError(t, p.put("k", []byte(fmt.Sprint(i))))
-			require.NoError(t, p.put("k", []byte(fmt.Sprint(i, "last"))))
+			require.NoError(t, p.put(setting("k", []byte(fmt.Sprint(i)))))
+			require.NoError(t, p.put(setting("k", []byte(fmt.Sprint(i, "last")))))
 			time.Sleep(time.Second)
 			v, err := store.Get(t.Context(), "k", api.Strong)
 			require.NoError(t, err)
@@ -61,10 +63,10 @@ func TestPipelineEndsAtAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		bad := errors.New("bad")
 		store := new(apitest.Store).Before(func(context.Context, string, string) error { return bad })
-		p := newPipeline(t.Context(), store, 0)
+		p := newPipeline(t.Context(), putAll(store), 0)
 		var err error
 		for i := 0; err == nil; i++ {
-			err = p.put(fmt.Sprint(i), make([]byte, api.MaxValue/2))
+			err = p.put(setting(fmt.Sprint(i), make([]byte, api.MaxValue/2)))
 			synctest.Wait()
 		}
 		require.ErrorIs(t, err, context.Canceled)
@@ -84,13 +86,13 @@ func TestPipelineRepeats(t *testing.T) {
 			}
 			return nil
 		})
-		p := newPipeline(t.Context(), store, 30*time.Second)
-		require.NoError(t, p.put("k", nil))
+		p := newPipeline(t.Context(), putAll(store), 30*time.Second)
+		require.NoError(t, p.put(setting("k", nil)))
 		require.NoError(t, p.wait())
 
 		began = time.Now()
-		p = newPipeline(t.Context(), store, 5*time.Second)
-		require.NoError(t, p.put("k", nil))
+		p = newPipeline(t.Context(), putAll(store), 5*time.Second)
+		require.NoError(t, p.put(setting("k", nil)))
 		require.ErrorContains(t, p.wait(), "none")
 		require.Equal(t, 5*time.Second, time.Since(began))
 	})
@@ -108,7 +110,7 @@ func TestEachItemPages(t *testing.T) {
 	for _, limit := range []int{0, 1, scanPage, scanPage + 1, 10 * scanPage} {
 		var got []string
 		a := &app{}
-		require.NoError(t, a.eachItem(t.Context(), store, api.ScanQuery{Limit: limit}, func(item api.Item) error {
+		require.NoError(t, a.eachItem(t.Context(), store, api.ScanQuery{Limit: limit}, func(item api.Item, _ api.Span) error {
 			got = append(got, item.Key)
 			return nil
 		}))

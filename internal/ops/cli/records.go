@@ -225,6 +225,7 @@ func (p *parser) kvs() error {
 type fields struct {
 	key, value *exactText
 	base64     *[]byte
+	lasts api.Span
 	consul     bool // the value is base64
 	etcd       bool // key and value are base64
 	lost       bool // it has flags or a lease
@@ -243,6 +244,10 @@ func (r *fields) read(name string, from *json.Decoder) (err error) {
 		err = from.Decode(&r.value)
 	case "value_base64":
 		err = from.Decode(&r.base64)
+	case "for":
+		if err = from.Decode(&r.lasts); err == nil && r.lasts <= 0 {
+			err = errors.New("it must be a length of time, as in 12h or 7d")
+		}
 	case "flags":
 		err = from.Decode(&number)
 		r.consul, r.lost = true, r.lost || number != "0"
@@ -271,7 +276,7 @@ func (r *fields) record() (f importItem, err error) {
 	if r.key == nil {
 		return f, errors.New(`the record has no "key"`)
 	}
-	f.key, f.lost = string(*r.key), r.lost
+	f.key, f.lost, f.lasts = string(*r.key), r.lost, r.lasts
 	if r.etcd {
 		key, err := base64.StdEncoding.DecodeString(f.key)
 		if err != nil {

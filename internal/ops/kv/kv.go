@@ -67,6 +67,12 @@ func Set(tx *machine.Tx, key string, value []byte, lasts time.Duration) {
 // Get returns the value of a key.
 func Get(v machine.View, key string) (value []byte, ok bool) { return rows.Get(v, key) }
 
+// Lifetime returns the time until a key expires, or 0.
+func Lifetime(v machine.View, key string) time.Duration {
+	left, _ := rows.Lifetime(v, key)
+	return left
+}
+
 // Query selects keys.
 type Query struct {
 	Prefix string
