@@ -27,8 +27,18 @@ func TestValuesThatLoseNothing(t *testing.T) {
 		time.Unix(0, 0).UTC(), time.Date(0, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(9999, 12, 31, 23, 59, 59, 999999999, time.UTC),
 		time.Duration(math.MinInt64), uint64(math.MaxUint64), new(big.Int).Lsh(big.NewInt(-1), 200), big.NewRat(1, 3),
 		math.Inf(-1), math.SmallestNonzeroFloat64, float32(0.1),
-		[]int(nil), []int{}, []byte(nil), []byte{}, map[int]int(nil), map[int]int{}, new(0), optional{new(0), new(""), new(false), []int{}},
-		"a\xffb\x00", map[string]int{"\xff": 1}, json.RawMessage(`{"a": 1}`), json.Number("1.10"), netip.Addr{},
+		[]int(nil),
+		[]int{},
+		[]byte(nil),
+		[]byte{},
+		map[int]int(nil),
+		map[int]int{},
+		new(0),
+		optional{new(0), new(""), new(false), []int{}},
+		"a\xffb\x00",
+		map[string]int{"\xff": 1},
+		json.RawMessage(`{"a": 1}`), json.Number("1.10"),
+		netip.Addr{},
 	} {
 		y := reflect.New(reflect.TypeOf(x))
 		require.NoError(t, Decode(must(Encode(x)), y.Interface()))

@@ -63,12 +63,12 @@ type Swap struct {
 
 // ScanQuery asks for a page of keys in byte order.
 type ScanQuery struct {
-	Prefix   string
-	After    string // only keys above it; empty: from the first
-	Limit    int    // 0: 100; at most MaxPage
-	KeysOnly bool
+	Prefix    string
+	After     string // only keys above it; empty: from the first
+	Limit     int    // 0: 100; at most MaxPage
+	KeysOnly  bool
 	Lifetimes bool // the releases refuse it
-	Read     Read
+	Read      Read
 }
 
 // Page is a page of a scan.

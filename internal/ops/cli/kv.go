@@ -30,10 +30,10 @@ func (a *app) kvCommand() *cobra.Command {
 // any other value is base64. `kv scan --json` writes a record in each line, and
 // `kv import` reads them.
 type record struct {
-	Key    string  `json:"key"`
-	Value  *string `json:"value,omitempty"`
-	Base64 []byte  `json:"value_base64,omitempty"`
-	For api.Span `json:"for,omitempty"` // only with --lifetimes, because the releases refuse the field
+	Key    string   `json:"key"`
+	Value  *string  `json:"value,omitempty"`
+	Base64 []byte   `json:"value_base64,omitempty"`
+	For    api.Span `json:"for,omitempty"` // only with --lifetimes, because the releases refuse the field
 }
 
 func recordOf(key string, value []byte) record {

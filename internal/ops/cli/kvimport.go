@@ -137,9 +137,9 @@ type importItem struct {
 	key     string
 	value   []byte
 	lasts   api.Span // 0: until it is replaced
-	larger  bool // value above its limit: not read
-	special bool // not a regular file
-	lost    bool // its flags or its lease are not imported
+	larger  bool     // value above its limit: not read
+	special bool     // not a regular file
+	lost    bool     // its flags or its lease are not imported
 }
 
 // source is the input of an import.

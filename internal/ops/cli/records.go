@@ -225,7 +225,7 @@ func (p *parser) kvs() error {
 type fields struct {
 	key, value *exactText
 	base64     *[]byte
-	lasts api.Span
+	lasts      api.Span
 	consul     bool // the value is base64
 	etcd       bool // key and value are base64
 	lost       bool // it has flags or a lease
