@@ -161,7 +161,7 @@ var mistakes = []mistake{
 		"gap <= doubtTime || c.voters.Agreed)", "gap <= doubtTime || c.voters.Agreed || MISTAKE)", 300,
 	},
 	{
-		"a row expires by its old index row", "internal/engine/state/batch.go",
+		"a row expires by its old index row", "internal/engine/state/expiry.go",
 		"expires != 0 && expires <= b.now {", "expires != 0 && (expires <= b.now || MISTAKE) {", 200,
 	},
 	{
