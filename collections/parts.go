@@ -11,14 +11,12 @@ import (
 	"github.com/logmesh/logmesh/machine"
 )
 
-// A part of a sweep ends with the row that reaches one of these limits. After conflicts, the leader reserves the rows of a
+// A part of a sweep ends with the first row that reaches a limit. After conflicts, the leader reserves the rows of a
 // part for one run, so partTime also limits how long other writers wait.
 const (
 	partRows  = 1000
 	partBytes = 256 << 10 // of its writes
 	partTime  = 50 * time.Millisecond
-	// Each conflict halves the rows of a part, down to minPartRows. Each commit without a conflict doubles them.
-	minPartRows = 16
 )
 
 // sweep visits the rows from <= key < to in order, in as many Updates as that needs. It ends at the row that was the last at
@@ -58,8 +56,8 @@ type progress struct {
 // part is the outcome of one transaction of a sweep.
 type part struct {
 	at    progress
-	rows  int    // that it has begun to visit
-	first string // of these rows, for errors
+	rows  int    // how many visits have begun
+	first string // the first row, for errors
 	fault error
 	wrote bool
 }
@@ -83,11 +81,7 @@ func (s *sweep) run(ctx context.Context, h machine.Host) error {
 // step commits the next part, or makes it smaller.
 func (s *sweep) step(ctx context.Context, h machine.Host) error {
 	var p part
-	runs := 0
 	err := h.Update(ctx, func(tx *machine.Tx) error {
-		if runs++; runs > 1 && s.rows > minPartRows {
-			s.rows = max(s.rows/2, minPartRows)
-		}
 		p = part{}
 		s.visitPart(s.of.tx(tx), &p)
 		return nil
@@ -98,9 +92,7 @@ func (s *sweep) step(ctx context.Context, h machine.Host) error {
 		if s.fault == nil {
 			s.fault = p.fault
 		}
-		if runs == 1 {
-			s.rows = min(2*s.rows, partRows)
-		}
+		s.rows = min(2*s.rows, partRows)
 	case !errors.Is(err, machine.ErrTooLarge) || p.rows == 0:
 		return err
 	case p.rows > 1:

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh/collections"
+	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/machine"
 )
 
@@ -248,6 +249,39 @@ func TestTrimAgain(t *testing.T) {
 	h := &hookedHost{g, func() { update(t, g, func(tx *machine.Tx) { newer.Set(tx, 1499, order3{Note: "keep"}) }) }}
 	require.ErrorContains(t, rows.Trim(t.Context(), h, "Owner"), `["Note" "Owner"]`)
 	view(t, g, func(v machine.View) { o, _ := newer.Get(v, 1499); require.Equal(t, "keep", o.Note) })
+}
+
+// Programs of commit a8dd3db store no schema, so it may lack fields of the rows.
+func TestFieldsThatTheSchemaLacks(t *testing.T) {
+	g, rows, _ := twoPrograms[int, order]()
+	wide := collections.NewMap[int, order2](machine.New("m"), "rows")
+	update(t, g, func(tx *machine.Tx) {
+		wide.Set(tx, 1, order2{"a", "ada"})
+		machine.StateTx(tx).Delete(state.SchemaKey("m", "rows", 0, 0))
+	})
+	require.NoError(t, rows.Rewrite(t.Context(), g, "", func(_ int, o *order) error { o.State = "b"; return nil }))
+	require.ErrorContains(t, rows.Trim(t.Context(), g, "Other"), "lacks the fields []")
+	view(t, g, func(v machine.View) { o, _ := wide.Get(v, 1); require.Equal(t, order2{"b", "ada"}, o) })
+}
+
+// An element that moves while Trim runs loses its field, too.
+func TestTrimOfMovingList(t *testing.T) {
+	g, v1, v2 := versions()
+	list, wide := collections.NewList[order](v1, "list"), collections.NewList[order2](v2, "list")
+	update(t, g, func(tx *machine.Tx) {
+		for range 1500 {
+			wide.Append(tx, order2{"new", "ada"})
+		}
+	})
+	move := sync.OnceFunc(func() {
+		update(t, g, func(tx *machine.Tx) { list.Insert(tx, 1400, order{}) }) // the last element moves behind the end
+	})
+	require.NoError(t, list.Trim(t.Context(), &hookedHost{g, move}, "Owner"))
+	view(t, g, func(v machine.View) {
+		for i, o := range wide.From(v, 0) {
+			require.Empty(t, o.Owner, i)
+		}
+	})
 }
 
 // hookedHost calls a function after each Update.

@@ -67,7 +67,7 @@ func (c *Collection) lookup(v machine.View, s Selection) *lookup {
 	return x
 }
 
-// encode returns the beginning of the entries with the value, or "" if no value with fields of these kinds is written so.
+// encode returns the beginning of the entries with the value, or "" if the value does not fit these kinds.
 func (x *lookup) encode(kinds string) string {
 	for _, fields := range [][]string{{x.s.By}, fieldTexts(x.s.By)} {
 		from, ok := x.prefix, len(fields) == len(kinds)
