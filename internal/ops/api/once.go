@@ -78,7 +78,7 @@ func (s groupStore) send(ctx context.Context, q *kv.Request) (a kv.Answer, err e
 	case errors.As(err, new(*logmesh.UnknownOutcomeError)):
 	case ctx.Err() == nil && (errors.As(err, new(*logmesh.DiskFullError)) || errors.As(err, new(*logmesh.DeniedError))):
 		return a, kv.ErrNeedsUpdate // an Update needs no entry for a repeat, nor to learn that the leader is of a release
-	case err == nil && q.ID != "":
+	case err == nil && q.ID != "" && len(a.Result) == 0:
 		if a, err = q.Kept(ctx, s.host); err != nil {
 			err = &logmesh.UnknownOutcomeError{Cause: err}
 		}

@@ -81,8 +81,8 @@ func (q *Request) run(tx *machine.Tx, procedure machine.Encoded) (Answer, error)
 // ErrNeedsUpdate says that the leader cannot carry out a request, and that nothing was changed.
 var ErrNeedsUpdate = errors.New("the request has to run in an Update")
 
-// Send carries out the request on the leader, where it cannot conflict. A failure is not kept. The result is the answer
-// of a request without an ID; Kept returns the others, so that no entry has a result twice.
+// Send carries out the request on the leader, where it cannot conflict. A failure is not kept.
+// If the request has an ID and the result is empty, Kept returns the answer.
 func (q *Request) Send(ctx context.Context, h machine.Host) (result []byte, err error) {
 	content, err := value.Encode(q)
 	if err != nil {
@@ -109,6 +109,9 @@ func (q *Request) Kept(ctx context.Context, h machine.Host) (a Answer, err error
 
 func init() { machine.OpenWrapper = openWrapper }
 
+// maxCopied limits a result that an entry has twice, as its answer and in the kept row, in bytes.
+const maxCopied = 256
+
 // openWrapper is the leader's part of Send.
 func openWrapper(tx *machine.Tx, content []byte, procedure machine.Encoded) ([]byte, error) {
 	var q Request
@@ -116,7 +119,7 @@ func openWrapper(tx *machine.Tx, content []byte, procedure machine.Encoded) ([]b
 		return nil, fmt.Errorf("%w: %w", state.ErrOlder, err)
 	}
 	a, err := q.Once(tx, func() (Answer, error) { return q.run(tx, procedure) })
-	if q.ID != "" {
+	if q.ID != "" && len(a.Result) > maxCopied {
 		return nil, err
 	}
 	return a.Result, err

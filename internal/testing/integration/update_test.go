@@ -67,3 +67,22 @@ func TestSlowUpdates(t *testing.T) {
 		require.NoError(t, <-results)
 	}
 }
+
+// A transaction that is too large says so through a follower, wherever it is found out.
+func TestTooLarge(t *testing.T) {
+	t.Parallel()
+	m := machine.New("m")
+	cell := collections.NewCell[[]byte](m, "cell")
+	grow := machine.Define(m, "grow", func(tx *machine.Tx, b []byte) ([]byte, error) {
+		cell.Set(tx, append(b, b...))
+		return b, nil
+	})
+	g := logmeshtest.New(t, 3, m)
+	g.Lead(0)
+	for _, size := range []int{400 << 10, 600 << 10, 2 << 20} { // the entry, the writes, the argument
+		_, err := grow.Call(t.Context(), g.Member(1), make([]byte, size))
+		require.ErrorIs(t, err, machine.ErrTooLarge, size)
+	}
+	err := g.Member(1).Update(t.Context(), func(tx *machine.Tx) error { cell.Set(tx, make([]byte, 2<<20)); return nil })
+	require.ErrorIs(t, err, machine.ErrTooLarge)
+}
