@@ -155,7 +155,7 @@ func rowsLeft(t *testing.T, h machine.Host) (keys []string) {
 	require.NoError(t, h.ViewLocal(t.Context(), func(v machine.View) error {
 		tx := machine.StateTx(v)
 		from, _ := state.AllRows()
-		tx.Scan(from, "u", false, func(key string, _ []byte) bool {
+		tx.Scan(from, "y", false, func(key string, _ []byte) bool {
 			if !strings.HasPrefix(key, state.SchemaTable) {
 				keys = append(keys, key)
 			}
