@@ -73,7 +73,11 @@ func (s *secure) put(c *http.Client, body io.Reader, header ...string) int {
 		r.Header.Set(header[i], header[i+1])
 	}
 	resp, err := c.Do(r)
-	if err != nil || resp.Body.Close() != nil || resp.ProtoMajor != 2 {
+	if err != nil {
+		return 0
+	}
+	_, err = io.Copy(io.Discard, resp.Body) // the request has its place until the answer ends
+	if resp.Body.Close() != nil || err != nil || resp.ProtoMajor != 2 {
 		return 0
 	}
 	return resp.StatusCode
