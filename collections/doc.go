@@ -58,7 +58,7 @@
 // Programs without the field read the rows, and keep the field when they write one.
 //
 // A field or key cannot change its type: writes then fail, unless the collection is empty. To change or rename
-// a field, add one with another name, copy the values, and remove the old field. Once no member's
+// a field, add one with another name, copy the values with Map.Rewrite, and remove the old field. Once no member's
 // program has the old field, Trim removes its values, and its name is free again.
 //
 // Each method states its cost in rows. Reading a row is a lookup on this node. Writing a row

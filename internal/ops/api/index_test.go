@@ -136,7 +136,7 @@ func TestIndexEntryOfRelease(t *testing.T) {
 			raw, from := machine.StateTx(tx), state.Prefix("m", "rows")+"\x7f"
 			raw.Scan(from, state.End(from), false, func(key string, _ []byte) bool { raw.Set(key, []byte{0xa0}, 0); return true })
 		})
-		require.Equal(t, hasIndex, x.client(1) != nil)
+		require.Equal(t, map[string]string{"7": "1"}, x.client(1), "an upgrade alone ends no read")
 		require.NoError(t, x.index.Build(t.Context(), x.host))
 		require.Equal(t, map[string]string{"7": "1"}, x.client(1))
 		require.Empty(t, x.client(uint64(1<<63+1)), "an unsigned number with the encoding of 1")

@@ -26,12 +26,12 @@ func (e *UncheckedError) Error() string {
 	if e.Cause != nil {
 		return fmt.Sprintf("the index %q of %v cannot be checked: %v", e.Index, e.Table, e.Cause)
 	}
-	return fmt.Sprintf("the index %q of %v lists a row that an earlier version or a program without the index has written, "+
+	return fmt.Sprintf("the index %q of %v lists a row that a program without the index has written, "+
 		"and this node lacks the index's function to check it", e.Index, e.Table)
 }
 
 // lookup finds the rows with one value of an index. It checks each entry with the function of this node's program. Without
-// that, it trusts an entry whose stamp is that of the row.
+// that, it trusts an entry whose stamp is that of the row. It also trusts the entries of the releases, which have no stamp.
 type lookup struct {
 	c       *Collection
 	tx      *state.Tx
@@ -127,7 +127,7 @@ func (x *lookup) row(key string, stamp []byte) (data []byte, ok bool, err error)
 		return nil, false, nil
 	}
 	if x.program == nil {
-		if kinds, _ := state.StampKinds(stamp); string(stamp) != string(state.Stamp(kinds, data)) {
+		if kinds, stamped := state.StampKinds(stamp); stamped && string(stamp) != string(state.Stamp(kinds, data)) {
 			return nil, false, &UncheckedError{x.c.table, x.s.Index, nil}
 		}
 		return data, true, nil
