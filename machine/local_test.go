@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh/collections"
+	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/machine"
 	"github.com/logmesh/logmesh/machine/machinetest"
 )
@@ -43,4 +44,18 @@ func TestCallLocal(t *testing.T) {
 	}))
 	_, err = machine.CallLocal(t.Context(), g, "shop.begin", nil)
 	require.ErrorContains(t, err, "does not run the procedure")
+}
+
+// A leader whose program cannot open a wrapper runs nothing, and asks for the caller to lead.
+func TestWrapperNeedsPackage(t *testing.T) {
+	m := machine.New("m")
+	machine.Define(m, "p", func(*machine.Tx, any) (bool, error) { panic("it has run") })
+	_, err := machine.CallWrapper(t.Context(), machinetest.New(m), "m.p", []byte{1})
+	require.ErrorIs(t, err, state.ErrOlder)
+
+	all, err := machine.Collect([]*machine.Machine{m})
+	require.NoError(t, err)
+	tx := state.NewTx(nil, nil, true)
+	all.Procedures["m.p"](tx, []byte{0xff, 1})
+	require.True(t, tx.Lacks)
 }
