@@ -55,7 +55,7 @@ func TestValuesThatLoseSomething(t *testing.T) {
 	at := time.Date(2026, 1, 2, 3, 4, 5, 6, time.FixedZone("east", 3600))
 	require.Equal(t, at.UTC(), comes(t, at))
 	now := time.Now()
-	require.True(t, now.Round(0).UTC() == comes(t, now)) //nolint:staticcheck // the monotonic reading counts
+	require.Equal(t, now.Round(0).UTC(), comes(t, now))
 	require.Len(t, comes(t, map[time.Time]int{at: 1, at.UTC(): 2}), 1)
 	for _, year := range []int{-1, 10000} {
 		_, err := Encode(time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC))
