@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"net/url"
 	"reflect"
 	"time"
@@ -59,7 +60,10 @@ func (t Table[K, V]) Rows(ctx context.Context, c *Client) iter.Seq2[Row[K, V], e
 // A node whose program lacks the index cannot check a row that was written without the index.
 // By then ends with an *Error whose Code is "type_unknown", until a member has called Index.Build.
 func (t Table[K, V]) By(ctx context.Context, c *Client, index string, value any) iter.Seq2[Row[K, V], error] {
-	if x := reflect.ValueOf(value); hasFields(x) {
+	switch x := reflect.ValueOf(value); {
+	case x.CanFloat() && math.IsInf(x.Float(), 0): // JSON would have quotes
+		value = fmt.Sprint(x.Float())
+	case hasFields(x):
 		text, err := fieldsJSON(x)
 		if err != nil {
 			return func(yield func(Row[K, V], error) bool) { yield(Row[K, V]{}, err) }

@@ -32,8 +32,17 @@ const (
 	KindTime    = 't'
 )
 
-// Kinds returns the kind of each field in a key of type t, which has passed CheckKey.
-func Kinds(t reflect.Type) string { return string(appendKinds(nil, t)) }
+// WrappedText is the kinds of a struct or an array whose only field is a text. Clients write it as a JSON array, which is also a text.
+const WrappedText = "[s"
+
+// Kinds returns the kind of each field in a key of type t, which has passed CheckKey, or WrappedText.
+func Kinds(t reflect.Type) string {
+	kinds := string(appendKinds(nil, t))
+	if kinds == string(KindText) && t.Kind() != reflect.String {
+		return WrappedText
+	}
+	return kinds
+}
 
 func appendKinds(b []byte, t reflect.Type) []byte {
 	switch k := t.Kind(); {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/state"
+	"github.com/logmesh/logmesh/internal/engine/value"
 	"github.com/logmesh/logmesh/machine"
 )
 
@@ -69,7 +70,12 @@ func (c *Collection) lookup(v machine.View, s Selection) *lookup {
 
 // encode returns the beginning of the entries with the value, or "" if the value does not fit these kinds.
 func (x *lookup) encode(kinds string) string {
-	for _, fields := range [][]string{{x.s.By}, fieldTexts(x.s.By)} {
+	readings := [][]string{{x.s.By}, fieldTexts(x.s.By)}
+	if kinds == state.WrappedText {
+		kinds = string(state.KindText)
+		slices.Reverse(readings)
+	}
+	for _, fields := range readings {
 		from, ok := x.prefix, len(fields) == len(kinds)
 		for i := 0; i < len(fields) && ok; i++ {
 			var field string
@@ -199,6 +205,11 @@ func fieldTexts(text string) (texts []string) {
 	}
 	for _, field := range fields {
 		unquoted := string(field)
+		if field[0] == '{' { // a text that is not UTF-8
+			if data, err := value.FormOf(reflect.TypeFor[string]()).CBOR(field); err == nil {
+				_ = value.Decode(data, &unquoted) // other objects fit no field
+			}
+		}
 		_ = json.Unmarshal(field, &unquoted) // other values than strings stay as they are
 		texts = append(texts, unquoted)
 	}

@@ -127,7 +127,9 @@ func encodeField(kind byte, text string) (encoded string, ok bool) {
 	case state.KindBool:
 		x, err = strconv.ParseBool(text)
 	case state.KindTime:
-		x, err = time.Parse(time.RFC3339Nano, text)
+		if x = (time.Time{}); text != "null" { // as JSON has the zero time
+			x, err = time.Parse(time.RFC3339Nano, text)
+		}
 	}
 	if x == nil || err != nil {
 		return "", false
