@@ -6,6 +6,7 @@
 //	library_test.go   Nodes of all versions run one group with every collection, stream and function, and the states of jobs.
 //	program_test.go   The same for the program: a group is upgraded node by node, and back.
 //	restrict_test.go  Restricted groups, invitations, tokens and package client work with the second release. The first keeps a group open.
+//	requests_test.go  A request with an id gets its first answer under a leader of each version.
 //	restart_test.go   A start after one of a release does not lose settings in silence.
 //	import_test.go    Values of the first format move to a new group.
 //
