@@ -131,6 +131,9 @@ func (b *Batch) chore(j *job, f func() []Write) bool {
 	return err == nil
 }
 
+// ErrSlow begins the error of a request that was abandoned. The time limit follows.
+var ErrSlow = errors.New("the procedure ran longer than")
+
 // Abandon ends the batch, because the request with number n takes too long. That request
 // fails, and its further writes have no effect. It returns false if the request does not run.
 func (b *Batch) Abandon(n int, limit time.Duration) bool {
@@ -143,7 +146,7 @@ func (b *Batch) Abandon(n int, limit time.Duration) bool {
 	b.unwatch()
 	b.hints = nil // the request may still use them
 	b.tx.End()
-	b.finish(&b.jobs[b.next], rejection(fmt.Errorf("the procedure ran longer than %v", limit)))
+	b.finish(&b.jobs[b.next], rejection(fmt.Errorf("%w %v", ErrSlow, limit)))
 	b.next++
 	return true
 }

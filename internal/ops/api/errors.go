@@ -78,10 +78,10 @@ func asError(err error) *Error {
 		return coded
 	case errors.As(err, new(*logmesh.UnknownOutcomeError)):
 		return fail(CodeUnknown, "read the key before writing again: the write may have happened, or may yet", "%s", text)
-	case errors.Is(err, machine.ErrTooLarge):
-		return fail(CodeTooLarge, "nothing was changed; write less at once", "%s", text)
 	case errors.As(err, new(*machine.RejectedError)):
 		return fail(CodeRejected, "", "%s", text)
+	case errors.Is(err, machine.ErrTooLarge):
+		return fail(CodeTooLarge, "nothing was changed; write less at once", "%s", text)
 	case errors.As(err, new(*logmesh.DeniedError)):
 		return fail(CodeDenied, "nothing was changed", "%s", text)
 	case errors.As(err, new(*logmesh.UnknownMemberError)):

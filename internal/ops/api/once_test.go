@@ -17,6 +17,8 @@ import (
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/collections"
+	"github.com/logmesh/logmesh/internal/engine/state"
+	"github.com/logmesh/logmesh/internal/engine/value"
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/machine"
 	"github.com/logmesh/logmesh/machine/machinetest"
@@ -171,6 +173,13 @@ func TestUnknownOutcomeIsFinal(t *testing.T) {
 	h := &leaderHost{Host: machinetest.New(), refusal: unknown}
 	require.Contains(t, h.send(t, "PUT /v1/kv/k", "", "v", "If-None-Match", "*"), "outcome_unknown")
 	require.Zero(t, h.updates.Load())
+}
+
+// A call with an id may take longer than the leader allows, as with the releases.
+func TestSlowCallRunsLocally(t *testing.T) {
+	h := &leaderHost{Host: counting(new(atomic.Int64)), refusal: value.DecodeError(value.EncodeError(fmt.Errorf("%w 2s", state.ErrSlow)), "")}
+	require.Equal(t, `200 {"result":1,}`, h.send(t, "POST /v1/call/m.next", "a", `""`))
+	require.Contains(t, h.send(t, "POST /v1/call/m.next", "", `""`), "ran longer than 2s")
 }
 
 // The leader leaves conditions on many large values to the asked node, because all other requests would wait for them.

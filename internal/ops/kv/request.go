@@ -93,6 +93,9 @@ func (q *Request) Send(ctx context.Context, h machine.Host) (result []byte, err 
 	if !errors.As(err, new(*machine.RejectedError)) && (errors.Is(err, state.ErrOlder) || errors.Is(err, machine.ErrTooLarge)) {
 		return nil, ErrNeedsUpdate
 	}
+	if q.ID != "" && errors.Is(err, state.ErrSlow) { // the releases have no time limit for such a call
+		return nil, ErrNeedsUpdate
+	}
 	return result, err
 }
 
