@@ -32,6 +32,7 @@ type Store struct {
 	reclaimer *database.Reclaimer
 	unflushed atomic.Int64 // bytes of the commits that are only in memory
 	cache     cache
+	vacancies vacancies
 
 	damage atomic.Pointer[database.TableError] // see Damaged
 
@@ -164,6 +165,7 @@ func (d *Store) Commit(writes []state.Write) (err error) {
 		d.cache.committed()
 		d.noteGarbage(writes)
 	}()
+	d.vacancies.update(writes, d.cache.epoch.Load()+1)
 	if isBulk(writes) {
 		d.cache.forgetAll()
 		return d.ingest(writes)

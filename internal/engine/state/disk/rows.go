@@ -183,7 +183,16 @@ func (r *diskRows) get(key string) ([]byte, bool) {
 }
 
 func (r *diskRows) Scan(from, to string, reverse bool, yield func(string, []byte) bool) {
-	rows, p := r.iterate(from, to)
+	spans := r.disk.vacancies.occupied(make([]span, 0, 2), from, to, r.epoch)
+	if len(spans) == 0 {
+		r.read(r.part)
+		r.RUnlock()
+		return
+	}
+	if reverse {
+		slices.Reverse(spans)
+	}
+	rows, p := r.iterate(spans[0].from, spans[0].to)
 	defer r.disk.drop(p) //nolint:errcheck // Error is checked
 	first, next := rows.First, rows.Next
 	if reverse {
@@ -191,21 +200,46 @@ func (r *diskRows) Scan(from, to string, reverse bool, yield func(string, []byte
 	}
 	var key string
 	var value []byte // a copy, because the iterator may be closed while the function runs
+	begun := false
 	read := func(move func() bool) bool {
 		r.read(p)
 		defer p.RUnlock()
-		if !move() {
+		ok := move()
+		for ; !ok; ok = first() {
 			r.check(rows.Error())
-			return false
+			if spans = spans[1:]; len(spans) == 0 {
+				break
+			}
+			rows.SetBounds([]byte(spans[0].from), []byte(spans[0].to))
 		}
-		found, err := rows.ValueAndErr()
-		r.check(err)
-		key, value = string(rows.Key()), append(value[:0], found...)
-		return true
+		if ok {
+			found, err := rows.ValueAndErr()
+			r.check(err)
+			key, value = string(rows.Key()), append(value[:0], found...)
+		}
+		if !begun && steps(rows) >= manyDeleted {
+			switch {
+			case !ok:
+				r.disk.vacancies.add(from, to, r.epoch)
+			case reverse:
+				r.disk.vacancies.add(key+"\x00", to, r.epoch)
+			default:
+				r.disk.vacancies.add(from, key, r.epoch)
+			}
+		}
+		begun = true
+		return ok
 	}
 	for move := first; read(move) && yield(key, value); {
 		move = next
 	}
+}
+
+// steps returns how many stored rows and deletes an iterator has passed, and how often it has sought.
+func steps(rows *pebble.Iterator) int {
+	const inner = pebble.InternalIterCall
+	s := rows.Stats()
+	return s.ForwardStepCount[inner] + s.ReverseStepCount[inner] + s.ForwardSeekCount[inner] + s.ReverseSeekCount[inner]
 }
 
 func (r *diskRows) iterate(from, to string) (*pebble.Iterator, *part) {
