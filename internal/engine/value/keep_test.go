@@ -117,13 +117,20 @@ func rewrite[Old, New any](t testing.TB, before, now New) (x New, err error) {
 	return x, nil
 }
 
+// An edit of one field keeps the unknown fields, even if all others are empty.
+func TestKeepEditBesideEmptyFields(t *testing.T) {
+	got, err := rewrite[[]member](t, members("ada=A bob=B"), members("ada robert"))
+	require.NoError(t, err)
+	require.Equal(t, members("ada=A robert=B"), got)
+}
+
 func TestKeepElements(t *testing.T) {
 	for _, c := range []struct {
 		name, before, now string
 		err               error // without the tag
 	}{
-		{"replaced", "ada bob=B", "ada eve", errReplaced},
-		{"the only one replaced", "bob=B", "eve", errReplaced},
+		{"replaced", "ada bob/x=B", "ada eve/y", errReplaced},
+		{"the only one replaced", "bob/x=B", "eve/y", errReplaced},
 		{"replaced by two", "ada bob=B", "ada eve fay", errReplaced},
 		{"two replaced by one", "ada=A bob=B", "eve", errReplaced},
 		{"replaced among reordered ones", "ada bob=B cy", "cy ada eve", errReplaced},
@@ -231,7 +238,7 @@ func TestKeepInAllKinds(t *testing.T) {
 
 	// A struct with another id is another thing, wherever it is.
 	before.Lists = nil
-	replaced := holderOf(member2{Name: "eve"})
+	replaced := holderOf(member2{Name: "eve", Role: "new"})
 	replaced.Lists = nil
 	got, err = rewrite[holder[taggedMember]](t, before, replaced)
 	require.NoError(t, err)

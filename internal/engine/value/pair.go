@@ -94,7 +94,7 @@ func byKnown(e *element) string { return e.known }
 //
 //  1. if they are the only ones with their id
 //  2. if they are equal
-//  3. if they have the same index and share a trait, and the list keeps its length
+//  3. if they have the same index, the list keeps its length, and they share a trait or differ in one field
 //  4. if they are between the same neighbours, and share a trait that no other element has
 //
 // The remaining elements were removed or added, unless a new one could be an edit of an old one.
@@ -127,7 +127,7 @@ func (s sides) pair(t reflect.Type) (*element, error) {
 	}
 	s.findTraits(t)
 	if len(s.old) == len(s.now) {
-		s.pairEditsInPlace()
+		s.pairEditsInPlace(t)
 	}
 	if !inPlace {
 		s.pairShiftedEdits()
@@ -227,8 +227,8 @@ func (s sides) findGaps() {
 	}
 }
 
-// pairEditsInPlace pairs elements with the same index and a common trait, unless one is more similar to a third element.
-func (s sides) pairEditsInPlace() {
+// pairEditsInPlace pairs similar elements with the same index, unless one is more similar to a third element.
+func (s sides) pairEditsInPlace(t reflect.Type) {
 	ordered, shifted := s.ordered(), false
 	var edits []int
 	for i, old := range s.old {
@@ -236,7 +236,7 @@ func (s sides) pairEditsInPlace() {
 		if now.other != nil {
 			shifted = ordered && now.other != old
 		}
-		if old.other != nil || now.other != nil || shifted || !shareTrait(old, now) {
+		if old.other != nil || now.other != nil || shifted || !shareTrait(old, now) && !differInOneField(t, old, now) {
 			continue
 		}
 		if own := old.links()[now]; own >= strongest(old.links()) && own >= strongest(now.links()) {

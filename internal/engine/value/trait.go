@@ -18,10 +18,7 @@ type trait struct {
 func (s sides) findTraits(t reflect.Type) {
 	all := map[string]*trait{}
 	for i, e := range slices.Concat(s.old, s.now) {
-		if lenient.Wellformed([]byte(e.known)) != nil {
-			continue
-		}
-		eachField(t, []byte(e.known), "", func(path string, t reflect.Type, data []byte) {
+		e.eachField(t, func(path string, t reflect.Type, data []byte) {
 			x := all[path+string(data)]
 			if x == nil {
 				if x = newTrait(t, data); x == nil || x.zero && len(s.old) == 1 {
@@ -93,6 +90,26 @@ func shareTrait(old, now *element) bool {
 		has[x] = !x.zero || len(x.old) == 1
 	}
 	return slices.ContainsFunc(now.traits, func(x *trait) bool { return has[x] })
+}
+
+// differInOneField reports whether two elements are equal in all of several fields but one. The others may be empty.
+func differInOneField(t reflect.Type, old, now *element) bool {
+	has, equal, different := map[string]bool{}, 0, 0
+	old.eachField(t, func(path string, _ reflect.Type, data []byte) { has[path+string(data)] = true })
+	now.eachField(t, func(path string, _ reflect.Type, data []byte) {
+		if has[path+string(data)] {
+			equal++
+		} else {
+			different++
+		}
+	})
+	return equal > 0 && different == 1
+}
+
+func (e *element) eachField(t reflect.Type, f func(path string, t reflect.Type, data []byte)) {
+	if lenient.Wellformed([]byte(e.known)) == nil {
+		eachField(t, []byte(e.known), "", f)
+	}
 }
 
 // links returns the elements without a partner with which e shares traits that no others have, and the weight of these traits.
