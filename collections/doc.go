@@ -28,7 +28,14 @@
 // Keys can be strings, bools, integers, floats, time.Time, and arrays and structs of such values.
 // Rows are ordered by key; structs are compared field by field. Values are encoded as CBOR. Fields
 // that are not exported are not stored. A constructor panics if values of its type would lose something
-// else, or could not be read again.
+// else, or could not be read again. Times come back in UTC, without their zone and monotonic reading, also as keys.
+// A pointer to the zero time comes back as nil. docs/guarantees.md lists all that a value loses.
+//
+// # Indexes
+//
+// An Index finds the rows of a Map by a value, and a unique one refuses a second row with the same value:
+//
+//	var byMail = collections.NewUniqueIndex(users, "mail", func(_ string, u User) string { return u.Mail })
 //
 // # Jobs
 //
@@ -55,7 +62,8 @@
 // # Types that change
 //
 // Members may run different versions of a program. You can add a field to a struct and use it at once.
-// Programs without the field read the rows, and keep the field when they write one.
+// Programs without the field read the rows, and keep the field when they write one. In a slice or a List, tag the field that
+// identifies an element with `logmesh:"id"`. Without the tag, a write fails if it replaces an element that has such fields.
 //
 // A field or key cannot change its type: writes then fail, unless the collection is empty. To change or rename
 // a field, add one with another name, copy the values with Map.Rewrite, and remove the old field. Once no member's

@@ -91,6 +91,7 @@ func (m *Map[K, V]) Lifetime(v machine.View, k K) (left time.Duration, ok bool) 
 
 // Set stores x under k. The row never expires, even if the one that it replaces had a lifetime. Set writes one row and
 // reads none, unless the map has an Index, or rows with fields that V lacks: it keeps these fields.
+// Times in k and x come back in UTC, without their zone: see the comment of the package.
 func (m *Map[K, V]) Set(tx *machine.Tx, k K, x V) { m.set(tx, k, x, 0) }
 
 // SetFor is like Set, but the row is deleted d after the transaction commits. A later Set or

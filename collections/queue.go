@@ -94,7 +94,7 @@ func NewQueue[T any](m *machine.Machine, name string, of ...any) *Queue[T] {
 func (q *Queue[T]) With(o QueueOptions) *Queue[T] { return &Queue[T]{q.q, q.schema, o.complete()} }
 
 // Add adds a job. It writes two rows and reads none. A job's value can have up to 540 KiB in CBOR, or less if the queue has
-// long keys. With a larger one, the transaction fails with machine.ErrTooLarge.
+// long keys. With a larger one, the transaction fails with machine.ErrTooLarge. Times in x lose their zone, as in a Map.
 func (q *Queue[T]) Add(tx *machine.Tx, x T) { q.AddAt(tx, x, tx.Now()) }
 
 // AddAt adds a job that no worker gets before that time. It writes three rows and reads

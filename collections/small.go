@@ -53,7 +53,7 @@ func NewCell[T any](m *machine.Machine, name string, of ...any) *Cell[T] {
 // Get returns the value and whether there is one. It reads one row.
 func (c *Cell[T]) Get(v machine.View) (T, bool) { return c.m.Get(v, false) }
 
-// Set stores x. It writes one row and reads none.
+// Set stores x. It writes one row and reads none. Times in x lose their zone, as in a Map.
 func (c *Cell[T]) Set(tx *machine.Tx, x T) { c.m.Set(tx, false, x) }
 
 // Delete removes the value. It writes one row and reads none.
