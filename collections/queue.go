@@ -60,7 +60,7 @@ type JobOptions struct {
 	// Key makes the job unique: the queue has at most one unfinished job with this key. The key is free again when the job
 	// is done, cancelled or a dead letter. Default: none.
 	Key string
-	// Priority is 0 to MaxPriority. A worker gets the waiting job with the highest priority, and of these the oldest.
+	// Priority is 0 to MaxPriority. A worker gets the oldest of the waiting jobs with the highest priority.
 	// So jobs wait for as long as others with a higher priority do. A job keeps its priority for all tries.
 	Priority int
 }

@@ -59,7 +59,7 @@ type scheduleRow struct {
 // is the one after the group's first call with this name and these times.
 //
 // Times at which no member could add a job get theirs later, in order: up to the newest thousand, and only if the pause ends
-// within 30 days. If the date jumps by days that lifetimes do not count, only the last of these times gets a job.
+// within 30 days. If the date jumps by days that lifetimes do not count, only the last missed time gets a job.
 //
 // Every returns at once if the schedule is wrong, and when the queue refuses a value. Each time costs one transaction, and a
 // conflict for each further member that runs Every.
