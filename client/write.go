@@ -73,7 +73,8 @@ func SetFor(key string, value []byte, lasts time.Duration) Op {
 func Delete(key string) Op { return Op{key, "delete", key} }
 
 // Call runs the procedure "machine.procedure" once, and returns its result. If the procedure returns an error, Call returns
-// ErrRejected with the text of that error. One of the client's nodes must run a program with the procedure.
+// ErrRejected with the text of that error, which errors.Is does not match with the program's own errors.
+// One of the client's nodes must run a program with the procedure.
 func Call[R, A any](ctx context.Context, c *Client, procedure string, argument A) (result R, err error) {
 	in, inErr := value.NewConverter(reflect.TypeFor[A]())
 	out, outErr := value.NewConverter(reflect.TypeFor[R]())

@@ -23,12 +23,15 @@ func cronTimes(line, zone string) (times, error) {
 		return nil, errors.New("name the time zone in Zone, not in Cron")
 	}
 	location, err := time.LoadLocation(zone)
-	if err != nil || location == time.Local { // that of each member may be another one
+	if location == time.Local {
+		return nil, errors.New("each member may have another local zone: name one, such as Europe/Berlin")
+	}
+	if err != nil {
 		return nil, fmt.Errorf("the zone %q is unknown: use a name such as Europe/Berlin, and import time/tzdata if the system has no zones", zone)
 	}
 	parsed, err := cron.MustNewParser(cronFields).WithMaxSearchYears(cronYears).Parse(line)
 	if err != nil {
-		return nil, fmt.Errorf("the cron line %q needs minute, hour, day, month and day of the week: %w", line, err)
+		return nil, fmt.Errorf("the cron line %q is not minute (0-59), hour (0-23), day, month and day of the week: %w", line, err)
 	}
 	spec, ok := parsed.(*cron.SpecSchedule)
 	if !ok {

@@ -37,6 +37,8 @@
 //
 //	var byMail = collections.NewUniqueIndex(users, "mail", func(_ string, u User) string { return u.Mail })
 //
+// If the map has rows already, call Build once: the index does not know them until then.
+//
 // # Jobs
 //
 // Workers on any members do the jobs of a Queue. Each job has an id, and a status that every View can read:
@@ -63,11 +65,22 @@
 //
 // Members may run different versions of a program. You can add a field to a struct and use it at once.
 // Programs without the field read the rows, and keep the field when they write one. In a slice or a List, tag the field that
-// identifies an element with `logmesh:"id"`. Without the tag, a write fails if it replaces an element that has such fields.
+// identifies an element with `logmesh:"id"`. Without the tag, a write that replaces or moves an element may
+// fail, lose such fields, or give them to another element.
 //
-// A field or key cannot change its type: writes then fail, unless the collection is empty. To change or rename
-// a field, add one with another name, copy the values with Map.Rewrite, and remove the old field. Once no member's
-// program has the old field, Trim removes its values, and its name is free again.
+// A field is stored under the name in its cbor tag, or else in its json tag, or else under its Go name. A program with
+// another stored name finds the field empty. So keep the stored name when you rename a field:
+//
+//	Email string `cbor:"Mail"`
+//
+// A field or key cannot change its type: writes then fail, unless the collection is empty. To change the type or the
+// stored name of a field, move its values to a new one. Each step waits until all members run the version before it:
+//
+//  1. Add the new field. Write both, and read the old one.
+//  2. Copy the values with Map.Rewrite.
+//  3. Read the new field, and still write both.
+//  4. Remove the old field from the type.
+//  5. Remove its values with Trim. Then its name is free again.
 //
 // Each method states its cost in rows. Reading a row is a lookup on this node. Writing a row
 // sends it to every member.

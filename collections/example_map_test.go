@@ -1,7 +1,6 @@
 package collections_test
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -162,9 +161,9 @@ func ExampleMap_Replace() {
 	// Output: 3 1h0m0s
 }
 
-// The field Mail gets the name Email. Each step waits until all members run its version of the program.
+// The values of the field Mail move to the field Email. Each step waits until all members run its version of the program.
 func ExampleMap_Rewrite() {
-	// Version 2 has both fields. It writes Email, and reads Mail if Email is empty.
+	// Version 2 has both fields. It writes both, and reads Mail.
 	type User struct{ Mail, Email string }
 	app := machine.New("app")
 	users := collections.NewMap[string, User](app, "users")
@@ -172,17 +171,17 @@ func ExampleMap_Rewrite() {
 	commit(group, func(tx *machine.Tx) { users.Set(tx, "ada", User{Mail: "ada@example.com"}) })
 
 	err := users.Rewrite(ctx, group, "rename Mail", func(_ string, u *User) error {
-		u.Email = cmp.Or(u.Email, u.Mail)
+		u.Email = u.Mail
 		return nil
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
 
-	// Version 3 has only Email.
-	type User3 struct{ Email string }
-	users3 := collections.NewMap[string, User3](machine.New("app"), "users")
-	if err := users3.Trim(ctx, group, "Mail"); err != nil {
+	// Version 3 reads Email, and still writes both. Version 4 has only Email.
+	type User4 struct{ Email string }
+	users4 := collections.NewMap[string, User4](machine.New("app"), "users")
+	if err := users4.Trim(ctx, group, "Mail"); err != nil {
 		log.Fatal(err)
 	}
 
@@ -191,4 +190,21 @@ func ExampleMap_Rewrite() {
 		fmt.Printf("%+v\n", u)
 	})
 	// Output: {Mail: Email:ada@example.com}
+}
+
+// The field Mail gets the name Email in Go, and keeps its stored name. Both versions can run in one group.
+func Example_renamedField() {
+	type User1 struct{ Mail string }
+	type User2 struct {
+		Email string `cbor:"Mail"`
+	}
+	app := machine.New("app")
+	users1, users2 := collections.NewMap[string, User1](machine.New("app"), "users"), collections.NewMap[string, User2](app, "users")
+	group := machinetest.New(app)
+	commit(group, func(tx *machine.Tx) { users1.Set(tx, "ada", User1{"ada@example.com"}) })
+	commit(group, func(tx *machine.Tx) {
+		u, _ := users2.Get(tx, "ada")
+		fmt.Printf("%+v\n", u)
+	})
+	// Output: {Email:ada@example.com}
 }

@@ -228,7 +228,7 @@ func (l *List[T]) put(tx *machine.Tx, at int64, x T, keep func(*value.Elements, 
 	l.rows.schema.reconcile(t, func() bool { return l.rows.empty(t) })
 	if seen := l.seen(tx); seen != nil {
 		if data, err = keep(seen, data); err != nil {
-			failOlder(t, "%s: keep the fields that this program lacks: %w", l.rows.name, err)
+			failOlder(t, "%s: cannot keep the fields that this program lacks: %w", l.rows.name, err)
 		}
 	}
 	t.Set(l.rows.key(at), data, 0)

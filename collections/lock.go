@@ -17,7 +17,8 @@ type Lock struct {
 	lease  time.Duration
 }
 
-// LockOptions say how this program holds a Lock. Holders may have different ones.
+// LockOptions say how this program holds a Lock. Holders may have different ones. A lease below the minimum counts as
+// the minimum.
 type LockOptions struct {
 	// Lease is the time after which others get the lock of a holder that has disappeared. Holders renew their leases after
 	// a quarter of that time. A holder may lose a lease of under 5 s when the group elects a leader. Default: 10 s.

@@ -18,7 +18,8 @@ type Queue[T any] struct {
 	options QueueOptions
 }
 
-// QueueOptions say how this program handles the jobs of a Queue. Give the same to all members.
+// QueueOptions say how this program handles the jobs of a Queue. Give the same to all members. A duration below its
+// minimum counts as the minimum.
 type QueueOptions struct {
 	// MaxTries is the number of tries after which a job has failed. Then it is a dead letter. Default: no limit.
 	MaxTries int

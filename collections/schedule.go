@@ -13,7 +13,8 @@ import (
 
 // A Schedule names the times of a recurring job. It has an Interval or a Cron line.
 type Schedule struct {
-	// Name tells the schedules of a queue apart. It is required.
+	// Name tells the schedules of a queue apart. It is required. Calls with the same name and other times all add
+	// jobs, but only one for a time that they share. So the times can change during an upgrade.
 	Name string
 	// Interval is the time between two jobs. The times are its multiples, as time.Time.Truncate has them: an hour means each
 	// full hour of UTC. Minimum: 1 s.

@@ -58,10 +58,10 @@ func TestWrongSchedules(t *testing.T) {
 		"at least 1s":          {Name: "a", Interval: -time.Hour},
 		"has no Zone":          {Name: "a", Interval: time.Hour, Zone: "UTC"},
 		"use 0 to 3":           {Name: "a", Interval: time.Hour, Priority: 4},
-		"needs minute, hour":   {Name: "a", Cron: "0 0 3 * * *"},
+		"is not minute (0-59)": {Name: "a", Cron: "0 0 3 * * *"},
 		"in Zone, not in Cron": {Name: "a", Cron: "TZ=0"},
 		`"Berlin" is unknown`:  {Name: "a", Cron: "@daily", Zone: "Berlin"},
-		`"Local" is unknown`:   {Name: "a", Cron: "@daily", Zone: "Local"},
+		"another local zone":   {Name: "a", Cron: "@daily", Zone: "Local"},
 		"use Interval":         {Name: "a", Cron: "@every 1h"},
 		`"0 0 30 2 *"`:         {Name: "a", Cron: "0 0 30 2 *"},
 	} {

@@ -120,7 +120,7 @@ func (d *rowSchema) keep(tx *state.Tx, key string, now []byte) []byte {
 	}
 	data, err := value.Keep(d.of, before, now)
 	if err != nil {
-		fail(tx, "%s: keep the fields that this program lacks: %w", d.in.name, err)
+		fail(tx, "%s: cannot keep the fields that this program lacks: %w", d.in.name, err)
 	}
 	return data
 }

@@ -194,7 +194,7 @@ func TestKeepElementsWithoutID(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, members("a/y=2 c"), got)
 	_, err = rewrite[[]taggedMember](t, members("a/x=1 a/x=2"), members("a/x"))
-	require.ErrorIs(t, err, errEqual)
+	require.ErrorIs(t, err, errSameID)
 }
 
 type (

@@ -9,7 +9,8 @@ import (
 
 // These say why the unknown fields of an element have no certain place.
 var (
-	errReplaced = errors.New(`the write does not show whether it edits the element or replaces it: tag the field that identifies an element with logmesh:"id", or remove the element in one write and add the new one in the next`)
+	errReplaced = errors.New(`the write does not show whether it edits the element or replaces it: tag the field that identifies an element with logmesh:"id". To replace it without the tag, remove it in one write and add the new one in the next; to move it, leave it unchanged, and in a List use Delete and Insert`)
+	errSameID   = errors.New(`another element has the same id, and the write does not show which is which: give each element an id of its own`)
 	errEqual    = errors.New(`the element is equal to another one in this program, and the write does not show which is which: tag a field that tells them apart with logmesh:"id", or write the row with a program that has all fields`)
 )
 
@@ -103,6 +104,9 @@ func pair(t reflect.Type, old, now []*element) (*element, error) {
 		if s.old[0].id != "" && len(s.old) == 1 && len(s.now) == 1 {
 			join(s.old[0], s.now[0])
 		} else if doubt, err := s.pair(t); err != nil {
+			if doubt.id != "" {
+				err = errSameID
+			}
 			return doubt, err
 		}
 	}
