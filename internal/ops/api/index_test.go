@@ -167,3 +167,20 @@ func TestIndexFunctionPanics(t *testing.T) {
 	x.write(func(tx *machine.Tx) { x.rows.Set(tx, 7, 1) })
 	require.Nil(t, x.client(1))
 }
+
+// A program may create the index of a map with keys of its own inside a function, and let it use that function's transaction.
+func TestIndexFunctionWithEndedTransaction(t *testing.T) {
+	m := machine.New("m")
+	offset := collections.NewCell[int](m, "offset")
+	x := newIndexed(t, false, "room")
+	x.host = machinetest.New(m)
+	x.server = NewServer(watchNode(x.host), "127.0.0.1:1")
+	x.write(func(tx *machine.Tx) {
+		rows := collections.NewMap[int, int](m, "rows", "room")
+		collections.NewIndex(rows, "x", func(_, n int) int { by, _ := offset.Get(tx); return n + by })
+		rows.Set(tx, 7, 1)
+	})
+	require.Equal(t, map[string]string{"7": "1"}, x.client(1))
+	x.write(func(tx *machine.Tx) { x.old.Set(tx, 7, 2) })
+	require.Nil(t, x.client(1))
+}

@@ -132,25 +132,29 @@ func (x *lookup) row(key string, stamp []byte) (data []byte, ok bool, err error)
 	if data, ok = x.tx.Get(key); !ok {
 		return nil, false, nil
 	}
-	if x.program == nil {
+	switch entry, err := x.programEntry(key, data); {
+	case err != nil:
+		return nil, false, &UncheckedError{x.c.table, x.s.Index, err}
+	case entry == "":
 		if kinds, stamped := state.StampKinds(stamp); stamped && string(stamp) != string(state.Stamp(kinds, data)) {
 			return nil, false, &UncheckedError{x.c.table, x.s.Index, nil}
 		}
-		return data, true, nil
-	}
-	entry, err := x.programEntry(key, data)
-	if err != nil {
-		return nil, false, &UncheckedError{x.c.table, x.s.Index, err}
-	}
-	if entry != x.entry(key) {
+	case entry != x.entry(key):
 		return nil, false, nil
 	}
 	return data, true, nil
 }
 
+// programEntry returns the entry that belongs to a row. It returns "" if this node lacks the index's function, or if the
+// function needs a transaction that has ended.
 func (x *lookup) programEntry(key string, data []byte) (entry string, err error) {
+	if x.program == nil {
+		return "", nil
+	}
 	defer func() {
-		if v := recover(); v != nil {
+		switch v := recover(); v.(type) {
+		case nil, state.Abort:
+		default:
 			err = fmt.Errorf("its function panicked: %v", v)
 		}
 	}()
