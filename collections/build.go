@@ -60,7 +60,7 @@ func (x *index[K, V]) add(tx *state.Tx, key string, data []byte) error {
 	}
 	stamp := state.Stamp(x.kinds, data)
 	if stored, _ := tx.Get(entry); string(stored) != string(stamp) || !expiresWith(tx.Left(entry), tx.Left(key)) {
-		tx.SetLike(entry, stamp, key)
+		tx.SetEntry(entry, stamp, key)
 	}
 	if x.constrains(entry) {
 		if other := x.duplicate(tx, entry, key); other != "" {

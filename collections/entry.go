@@ -88,7 +88,7 @@ func (x *index[K, V]) move(tx *state.Tx, before, now, key string, data []byte) {
 	default:
 		tx.Fail(x.tooLong(tx, key))
 	}
-	tx.SetLike(now, state.Stamp(x.kinds, data), key)
+	tx.SetEntry(now, state.Stamp(x.kinds, data), key)
 	if now == before { // so a duplicate that is older than the index can still be changed
 		return
 	}

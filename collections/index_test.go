@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/collections"
 	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/machine"
@@ -263,4 +264,37 @@ func TestValueTooLongForIndex(t *testing.T) {
 	require.NoError(t, rows.Rewrite(t.Context(), g, "", func(_ int, o *order2) error { o.State = "new"; return nil }))
 	update(t, g, func(tx *machine.Tx) { rows.Delete(tx, 1) })
 	require.NoError(t, x.Build(t.Context(), g))
+}
+
+// The largest transactions of the releases fit, although their entries have one byte of data.
+func TestLargestTransactionWithIndex(t *testing.T) {
+	for _, lifetime := range []time.Duration{0, time.Hour} {
+		m := machine.New("m")
+		rows := collections.NewMap[int, int](m, "rows")
+		x := collections.NewIndex(rows, "x", byValue)
+		set := func(tx *machine.Tx, k int) { rows.Set(tx, k, 0) }
+		// A row has a key of 20 bytes, and its entry one of 31. Each has a byte of data, and counts 8 more.
+		n := state.MaxWrites / (20 + 31 + 2*9)
+		if lifetime != 0 { // each takes 13 bytes besides its key in the log
+			set, n = func(tx *machine.Tx, k int) { rows.SetFor(tx, k, 0, lifetime) }, (codec.MaxCommand-100)/(20+31+2*13)
+		}
+		fill := machine.Define(m, "fill", func(tx *machine.Tx, n int) (bool, error) {
+			for k := range n {
+				set(tx, k)
+			}
+			return true, nil
+		})
+		g := machinetest.New(m)
+		update(t, g, func(tx *machine.Tx) { set(tx, 0) }) // and the schema
+		_, err := fill.Call(t.Context(), g, n)
+		require.NoError(t, err)
+		update(t, g, func(tx *machine.Tx) {
+			for k := range n {
+				set(tx, k)
+			}
+		})
+		view(t, g, func(v machine.View) { require.Len(t, keysIn(x.Get(v, 0)), n) })
+		_, err = fill.Call(t.Context(), g, n+10)
+		require.ErrorIs(t, err, machine.ErrTooLarge)
+	}
 }

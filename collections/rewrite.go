@@ -135,7 +135,7 @@ func (m *Map[K, V]) restamp(tx *state.Tx, key string, x V, data []byte) {
 		}
 		stamp := state.Stamp(index.kinds, data)
 		if size += len(entry) + len(stamp); size < state.MaxWrites+state.MaxSpare/2 { // otherwise only Build has room for it
-			tx.SetLike(entry, stamp, key)
+			tx.SetEntry(entry, stamp, key)
 		}
 	}
 }

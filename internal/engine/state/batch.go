@@ -202,7 +202,7 @@ func (b *Batch) request(j *job) bool {
 			b.finish(j, Entry{Result: ResultConflict})
 		} else if !b.block(j, q.Reserve, q.Writes, ResultConflict) {
 			b.reserved.end(j.command.Session, &q)
-			b.finish(j, Entry{Writes: expireAt(q.keptWrites(b.now), b.now, &b.calendar)})
+			b.finish(j, Entry{Writes: expireAt(q.Writes, q.kept(), b.now, &b.calendar)})
 		}
 		return true
 	}
@@ -240,7 +240,8 @@ func (b *Batch) request(j *job) bool {
 	}
 	e := Entry{Result: result, Answer: answer}
 	if result == ResultOK {
-		e.Writes = expireAt(tx.writes(), b.now, &b.calendar)
+		writes := tx.writes()
+		e.Writes = expireAt(writes, tx.keptIn(writes), b.now, &b.calendar)
 		if err := b.forbidden(j.from, e.Writes); err != nil {
 			e = rejection(err)
 		}

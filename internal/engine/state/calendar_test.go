@@ -360,3 +360,17 @@ func TestHeardWithAClockBehind(t *testing.T) {
 	s.Heard(group.UnixNano(), s.At().Index, local)
 	require.WithinDuration(t, group, s.Now(local), 0)
 }
+
+// A row that keeps its expiry is still from before the outage.
+func TestExpiryKeptAfterAnOutage(t *testing.T) {
+	l := newLone(t, 0)
+	l.set("row", 10*day)
+	l.restart(7*day, 0)
+	l.update(func(tx *state.Tx) {
+		tx.SetLike(key+"row", nil, key+"row")
+		tx.SetLike(key+"entry", nil, key+"row")
+	})
+	require.True(t, l.settle(true, 5))
+	l.left("row", 3*day)
+	l.left("entry", 3*day)
+}

@@ -91,3 +91,28 @@ func StampKinds(entry []byte) (kinds string, ok bool) {
 	}
 	return string(b[:len(b)-stampHash]), true
 }
+
+// noStamp is the data of an entry of the releases: an empty map.
+var noStamp = []byte{0xa0}
+
+// SetEntry writes the entry of an index, which expires together with its row. The stamp does not count for MaxWrites, so
+// that each transaction of the releases fits. A transaction that has no room for its stamps writes entries as the releases do.
+func (t *Tx) SetEntry(entry string, stamp []byte, row string) {
+	t.setLike(entry, stamp, len(noStamp), row)
+	t.stamps += len(stamp) - len(noStamp)
+}
+
+// fitStamps removes the stamps from the transaction's writes if they might not fit into a command.
+func (t *Tx) fitStamps(writes []Write) {
+	const expiry = 4 // bytes that a write with an expiry takes more than Tx.write counts
+	if t.stamps == 0 || t.size+t.stamps+expiry*len(writes) <= MaxWrites+t.Spare {
+		return
+	}
+	for i := range writes {
+		w := &writes[i]
+		if _, _, rest, _ := ParsePrefix(string(w.Key)); w.Op == OpSet && rest != "" && rest[0] == IndexPart {
+			d, _ := parseValue(w.Value)
+			w.Value = appendValue(nil, d, noStamp)
+		}
+	}
+}

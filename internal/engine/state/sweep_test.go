@@ -111,7 +111,7 @@ func (l *sweeper) release(f func(*Tx)) {
 	tx := NewTx(memoryRows{&l.store.rows}, nil, false)
 	f(tx)
 	at := l.state.At()
-	e := Entry{On: [8]byte(at.Hash[:8]), Time: l.now.UnixNano(), Writes: expireAt(tx.writes(), l.now.UnixNano(), &Calendar{})}
+	e := Entry{On: [8]byte(at.Hash[:8]), Time: l.now.UnixNano(), Writes: expireAt(tx.writes(), keptWrites{}, l.now.UnixNano(), &Calendar{})}
 	l.pending = [][]byte{codec.AppendCommand(nil, codec.Command{Session: GroupSession, Seq: 1, Low: 1, Payload: e.append(nil)})}
 	l.apply()
 	l.x.Lead(l.x.Term()+1, 0)

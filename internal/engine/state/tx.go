@@ -46,6 +46,7 @@ type Tx struct {
 	hints    hints  // about base; nil: none
 	readOnly bool
 	size     int // of the writes, in bytes
+	stamps   int // bytes of stamps that size leaves out; see SetEntry
 	open     int // steps that have begun and not ended
 	failed   error
 	over     atomic.Bool
@@ -156,10 +157,15 @@ func (t *Tx) Left(key string) time.Duration {
 
 // Set writes a row. It expires when the commit is a duration ago; 0 means never.
 func (t *Tx) Set(key string, data []byte, expires time.Duration) {
+	t.set(key, data, len(data), expires)
+}
+
+// set is Set for data that count as size bytes.
+func (t *Tx) set(key string, data []byte, size int, expires time.Duration) {
 	if len(key) > maxKey {
 		t.Fail(errKeySize(key))
 	}
-	t.write(key, len(data))
+	t.write(key, size)
 	t.own.rows.Set(key, row{data: appendValue(make([]byte, 0, len(data)+10), int64(expires), data)})
 }
 
@@ -263,15 +269,19 @@ func (t *Tx) writes() []Write {
 		}
 		return true
 	})
+	t.fitStamps(list)
 	return list
 }
 
-// expireAt replaces the durations in writes by times.
-func expireAt(writes []Write, now int64, c *Calendar) []Write {
+// expireAt replaces the durations in writes by times. An expiry that is kept also keeps its mark; see Gap.
+func expireAt(writes []Write, kept keptWrites, now int64, c *Calendar) []Write {
 	for i := range writes {
 		if w := &writes[i]; w.Op == OpSet && w.Value[0] != 0 {
 			d, data := parseValue(w.Value)
 			expires := c.marked(now + d)
+			if kept.has(i) {
+				expires = max(kept.since+d, now+1)
+			}
 			if expires < 0 { // after the year 2262: never
 				expires = 0
 			}
