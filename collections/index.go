@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"reflect"
+	"sync"
 
 	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/machine"
@@ -21,10 +22,10 @@ type Index[I, K comparable, V any] struct{ x *index[K, V] }
 // in the error of a procedure.
 var ErrDuplicate = errors.New("two rows have the same value in a unique index")
 
-// NewIndex returns an index of m on the value that by returns. by gets keys and values as they
-// are stored, with times in UTC. It runs on any goroutine, also when a client reads the index. Each index of a map needs a
-// name of its own, because indexes with the same name share their rows and can miss some. The methods of m keep the index up
-// to date: each Set and Delete reads one more row and writes up to two more. Call Build to
+// NewIndex returns an index of m on the value that by returns. by gets keys and values as they are stored, with times in UTC.
+// Its result must depend only on them. The node keeps by, and calls it when a client reads the index, never beside another
+// call. Each index of a map needs a name of its own, because indexes with the same name share their rows and can miss some.
+// The methods of m keep the index up to date: each Set and Delete reads one more row and writes up to two more. Call Build to
 // add rows that were written before the index existed, or by programs without it.
 //
 // The value and the key of a row can have about 64 KiB together. A Set of a larger pair fails with machine.ErrTooLarge.
@@ -46,13 +47,23 @@ func addIndex[I, K comparable, V any](m *Map[K, V], name string, by func(K, V) I
 	checkKey(name, of)
 	from := appendKey(m.part(indexPart), name)
 	x := &index[K, V]{of: m, name: name, from: from, to: state.End(from), values: of, kinds: state.Kinds(of), unique: unique}
-	x.value = func(k K, row V) string { return appendKey("", by(k, row)) }
+	// by need not be safe for more goroutines than the program has, so a call for a client runs alone.
+	var calls sync.RWMutex
+	holding := func(l sync.Locker) func(K, V) string {
+		return func(k K, row V) string {
+			l.Lock()
+			defer l.Unlock()
+			return appendKey("", by(k, row))
+		}
+	}
+	forClients := *x
+	x.value, forClients.value = holding(calls.RLocker()), holding(&calls)
 	if unique {
 		var zero I
 		x.zero = appendKey(from, zero)
 	}
 	m.indexes = append(m.indexes, x)
-	m.machine.AddIndex(from, m.keyed(), &state.Index{Kinds: x.kinds, Entry: x.entryOf})
+	m.machine.AddIndex(from, m.keyed(), &state.Index{Kinds: x.kinds, Entry: forClients.entryOf})
 	return x
 }
 

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"runtime"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -183,4 +185,32 @@ func TestIndexFunctionWithEndedTransaction(t *testing.T) {
 	require.Equal(t, map[string]string{"7": "1"}, x.client(1))
 	x.write(func(tx *machine.Tx) { x.old.Set(tx, 7, 2) })
 	require.Nil(t, x.client(1))
+}
+
+// The function of an index may use a buffer if its program has one goroutine. Clients do not run it at the same time.
+func TestIndexFunctionWithBuffer(t *testing.T) {
+	m := machine.New("m")
+	x := newIndexed(t, false, "room")
+	x.host = machinetest.New(m)
+	x.server = NewServer(watchNode(x.host), "127.0.0.1:1")
+	rows, buffer := collections.NewMap[int, int](m, "rows", "room"), 0
+	collections.NewIndex(rows, "x", func(_, n int) int { buffer = n; runtime.Gosched(); return buffer })
+	x.write(func(tx *machine.Tx) { rows.Set(tx, 0, 1) })
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for range 300 {
+			if got := x.client(1); len(got) != 1 {
+				t.Errorf("a client got %v", got)
+				return
+			}
+		}
+	})
+	x.write(func(tx *machine.Tx) {
+		for k := range 5000 {
+			rows.Set(tx, k+1, 2)
+		}
+	})
+	wg.Wait()
+	x.index = collections.NewIndex(x.old, "x", func(_, n int) int { return n })
+	require.Equal(t, 5000, len(x.member(2)))
 }
