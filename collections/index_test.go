@@ -298,3 +298,18 @@ func TestLargestTransactionWithIndex(t *testing.T) {
 		require.ErrorIs(t, err, machine.ErrTooLarge)
 	}
 }
+
+// A duplicate rejects a procedure, also if it runs as an Update because the leader lacks it.
+func TestUniqueInProcedureThatTheLeaderLacks(t *testing.T) {
+	m := machine.New("m")
+	rows := collections.NewMap[int, string](m, "rows")
+	collections.NewUniqueIndex(rows, "x", byValue)
+	take := machine.Define(m, "take", func(tx *machine.Tx, k int) (bool, error) { rows.Set(tx, k, "a"); return true, nil })
+	g := machinetest.New(machine.New("m"))
+	_, err := take.Call(t.Context(), g, 1)
+	require.NoError(t, err)
+	taken, err := take.Call(t.Context(), g, 2)
+	require.ErrorIs(t, err, collections.ErrDuplicate)
+	require.ErrorAs(t, err, new(*machine.RejectedError))
+	require.False(t, taken)
+}

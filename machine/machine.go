@@ -205,7 +205,12 @@ func (p *Procedure[A, R]) Call(ctx context.Context, h Host, argument A) (R, erro
 	answer, err := h.Call(ctx, p.name, data)
 	if errors.Is(err, state.ErrOlder) {
 		err = h.Update(ctx, func(tx *Tx) (err error) {
-			if r, err = p.f(tx, argument); err != nil && !errors.Is(err, NotYet) {
+			if r, err = p.f(tx, argument); err == nil {
+				if err = tx.t.Finish(); err != nil {
+					r = *new(R)
+				}
+			}
+			if err != nil && !errors.Is(err, NotYet) {
 				err = value.DecodeError(value.EncodeError(err), "")
 			}
 			return err
