@@ -57,6 +57,8 @@ func (t Table[K, V]) Rows(ctx context.Context, c *Client) iter.Seq2[Row[K, V], e
 // By is like Rows, but yields the rows for which an index of the program has a value. These are the rows that Index.Get yields on
 // a member. A struct or an array can also be given as a string with a JSON array of its fields.
 //
+// By does not use From and To. It yields no rows for an index that no program has written, or for a value of another type.
+//
 // A node whose program lacks the index cannot check a row that was written without the index.
 // By then ends with an *Error whose Code is "type_unknown", until a member has called Index.Build.
 func (t Table[K, V]) By(ctx context.Context, c *Client, index string, value any) iter.Seq2[Row[K, V], error] {

@@ -73,6 +73,35 @@ func ExampleIndex_Before() {
 	// 1 ada 7
 }
 
+// The orders of one customer, the newest first. The value of the index has two fields.
+func ExampleIndex_Before_severalFields() {
+	type Order struct {
+		Customer string
+		At       time.Time
+	}
+	app := machine.New("app")
+	orders := collections.NewMap[int, Order](app, "orders")
+	byCustomer := collections.NewIndex(orders, "customer", func(_ int, o Order) Order { return o })
+	group := machinetest.New(app)
+	commit(group, func(tx *machine.Tx) {
+		for id, customer := range []string{"bob", "ada", "bob", "cy"} {
+			orders.Set(tx, id, Order{customer, tx.Now().Add(time.Duration(id-10) * time.Hour)})
+		}
+	})
+
+	commit(group, func(tx *machine.Tx) {
+		for id, o := range byCustomer.Before(tx, Order{"bob", tx.Now()}) {
+			if o.Customer != "bob" {
+				break
+			}
+			fmt.Println(id)
+		}
+	})
+	// Output:
+	// 2
+	// 0
+}
+
 // A reader waits until some member has built the index.
 func ExampleIndex_Built() {
 	app := machine.New("app")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"reflect"
+	"slices"
 	"sync"
 
 	"github.com/logmesh/logmesh/internal/engine/state"
@@ -19,7 +20,7 @@ import (
 type Index[I, K comparable, V any] struct{ x *index[K, V] }
 
 // ErrDuplicate says that two rows have the same value in a unique index. Test for it with errors.Is, which also finds it
-// in the error of a procedure.
+// in the error of Procedure.Call.
 var ErrDuplicate = errors.New("two rows have the same value in a unique index")
 
 // NewIndex returns an index of m on the value that by returns. by gets keys and values as they are stored, with times in UTC.
@@ -34,7 +35,8 @@ func NewIndex[I, K comparable, V any](m *Map[K, V], name string, by func(K, V) I
 }
 
 // NewUniqueIndex is like NewIndex, but a transaction fails with ErrDuplicate if it gives a row the value of another row.
-// The zero value of I stands for no value: any number of rows can have it.
+// The zero value of I stands for no value: any number of rows can have it. NewUniqueIndex panics if the map has another index with
+// that name.
 //
 // The check runs after the transaction's function has returned, so two rows can swap their values. It reads two rows for each
 // row with a new value. Uniqueness holds once the programs of all members have the index, and it is built.
@@ -44,8 +46,11 @@ func NewUniqueIndex[I, K comparable, V any](m *Map[K, V], name string, by func(K
 
 func addIndex[I, K comparable, V any](m *Map[K, V], name string, by func(K, V) I, unique bool) *index[K, V] {
 	of := reflect.TypeFor[I]()
-	checkKey(name, of)
+	checkKey(fmt.Sprintf("%s: index %q", m.name, name), of)
 	from := appendKey(m.part(indexPart), name)
+	if slices.ContainsFunc(m.indexes, func(other *index[K, V]) bool { return other.name == name && (unique || other.unique) }) {
+		panic(fmt.Sprintf("collections: %s: the unique index %q shares its name with another index", m.name, name))
+	}
 	x := &index[K, V]{of: m, name: name, from: from, to: state.End(from), values: of, kinds: state.Kinds(of), unique: unique}
 	// by need not be safe for more goroutines than the program has, so a call for a client runs alone.
 	var calls sync.RWMutex

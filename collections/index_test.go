@@ -313,3 +313,14 @@ func TestUniqueInProcedureThatTheLeaderLacks(t *testing.T) {
 	require.ErrorAs(t, err, new(*machine.RejectedError))
 	require.False(t, taken)
 }
+
+// Indexes with one name share their entries, which would let a duplicate pass.
+func TestNameOfUniqueIndex(t *testing.T) {
+	rows := collections.NewMap[int, string](machine.New("m"), "rows")
+	by := func(_ int, s string) string { return s }
+	collections.NewUniqueIndex(rows, "a", by)
+	collections.NewIndex(rows, "b", by)
+	require.Panics(t, func() { collections.NewIndex(rows, "a", by) })
+	require.Panics(t, func() { collections.NewUniqueIndex(rows, "b", by) })
+	require.NotPanics(t, func() { collections.NewIndex(rows, "b", by) }, "the releases allow it")
+}

@@ -95,10 +95,11 @@ func (m *Map[K, V]) Lifetime(v machine.View, k K) (left time.Duration, ok bool) 
 func (m *Map[K, V]) Set(tx *machine.Tx, k K, x V) { m.set(tx, k, x, 0) }
 
 // SetFor is like Set, but the row is deleted d after the transaction commits. A later Set or
-// SetFor replaces the expiry.
+// SetFor replaces the expiry. If d is 0 or less, the row expires at once.
 func (m *Map[K, V]) SetFor(tx *machine.Tx, k K, x V, d time.Duration) { m.set(tx, k, x, max(d, 1)) }
 
-// Replace is like Set, but the row expires when the one that it replaces would have. A new row never expires.
+// Replace is like Set, but the row expires when the one that it replaces would have. A new row never expires. So call Get first
+// in the same transaction if the row may have expired, as a session may.
 // Replace reads one more row. A leader of an earlier version adds the time that an Update takes to the lifetime.
 func (m *Map[K, V]) Replace(tx *machine.Tx, k K, x V) { m.set(tx, k, x, keepLifetime) }
 
