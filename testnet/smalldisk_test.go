@@ -51,13 +51,21 @@ func (d *smallDisk) filler() string { return filepath.Join(d.path, "filler") }
 func (d *smallDisk) fill(t *testing.T) {
 	t.Helper()
 	require.NoError(t, os.RemoveAll(d.filler()))
+	d.refill(t)
+}
+
+// refill takes the space that the node has given back since fill.
+func (d *smallDisk) refill(t *testing.T) {
+	t.Helper()
 	free, _, err := ledger.DiskSpace(d.path)
 	require.NoError(t, err)
 	f, err := os.OpenFile(d.filler(), os.O_CREATE|os.O_WRONLY, 0o600)
 	require.NoError(t, err)
 	defer f.Close() //nolint:errcheck // its bytes mean nothing
 	if more := int64(free) - fullReserve; more > 0 {
-		require.NoError(t, allocate(f, more))
+		info, err := f.Stat()
+		require.NoError(t, err)
+		require.NoError(t, allocate(f, info.Size()+more))
 	}
 }
 
@@ -100,9 +108,17 @@ func TestDeleteOnFullDisks(t *testing.T) {
 	for _, n := range m.nodes {
 		n.until("is online", online)
 		disks[n].fill(t) // the start has deleted old files
-		n.until("says that its disk is full", isFull)
 	}
-	require.ErrorContains(t, (<-putLater(m.nodes[1], patience, "k", "v")).err, "disk full")
+	// The nodes replay, flush and compact after the crash. A write succeeds if that has just given space back.
+	var refusal error
+	eventually(t, func() bool {
+		for _, n := range m.nodes {
+			n.until("says that its disk is full", func(st logmesh.Status) bool { disks[n].refill(t); return isFull(st) })
+		}
+		refusal = (<-putLater(m.nodes[1], patience, "k", "v")).err
+		return refusal != nil
+	}, "a write is refused")
+	require.ErrorContains(t, refusal, "disk full")
 	for i := range keys * 3 / 4 {
 		require.NoError(t, through(i%3).Delete(t.Context(), key(i)))
 	}
