@@ -164,6 +164,10 @@ var mistakes = []mistake{
 		"a row expires by its old index row", "internal/engine/state/expiry.go",
 		"expires != 0 && expires <= b.now {", "expires != 0 && (expires <= b.now || MISTAKE) {", 200,
 	},
+	{ // the old index row stays, as with a leader of a release
+		"a row expires by its old index row", "internal/engine/state/sweep.go",
+		"if len(touched) == 0 {", "if len(touched) == 0 || MISTAKE {", 200,
+	},
 	{
 		"the rows are written after the position", "internal/engine/state/apply.go",
 		"		c.err = store.Commit(c.writes)\n",
