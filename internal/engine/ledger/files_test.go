@@ -153,7 +153,11 @@ func comesBack(t *testing.T, fs vfs.FS, was picture, blocks [][]byte) string {
 		require.NoError(t, l.Fill(0, blocks))
 		ended = "filled"
 	}
-	require.Equal(t, was, pictureOf(l))
+	now := pictureOf(l)
+	if ended != "untouched" && now.applied == was.sealed.Index { // see Repair: Raft applies the tail again
+		now.applied = was.applied
+	}
+	require.Equal(t, was, now)
 	return ended
 }
 
