@@ -139,7 +139,7 @@ func TestWorkOutlastsRefusals(t *testing.T) {
 	})
 }
 
-// Neither a renewal nor a report writes the job's row, whichever lease the queue has. The job then returns when the lease ends.
+// Renewals and reports do not write the job's row, with short and long leases.
 func TestRunningJobIsNotWritten(t *testing.T) {
 	for _, lease := range []time.Duration{time.Second, hold, time.Hour} {
 		synctest.Test(t, func(t *testing.T) {

@@ -178,7 +178,7 @@ func TestStateShrinks(t *testing.T) {
 	}
 }
 
-// A Once cannot be removed, and the record of a Build stays. Neither grows with the calls.
+// A Once cannot be removed, and the record of a Build stays. These rows do not grow with the calls.
 func TestStateOfWhatStays(t *testing.T) {
 	m := machine.New("m")
 	once, rows := collections.NewOnce[int](m, "once"), collections.NewMap[int, int](m, "map")

@@ -154,18 +154,24 @@ func TestUnpaired(t *testing.T) {
 	}
 }
 
-// Paired rows are passed once, and then no more, although their partners are written again and again.
-func TestUnpairedPassesRowsOnce(t *testing.T) {
+// searchedPairs returns a leader that has passed 5,000 paired rows with a prefix, and counts its reads from then on.
+func searchedPairs(t *testing.T, prefix string) *pairs {
 	p := newPairs(t)
 	p.call(func(tx *state.Tx) {
 		for i := range 5000 {
-			tx.Set(pairing.Rows+fmt.Sprint("a", i), nil, 0)
-			tx.Set(pairing.Partners+fmt.Sprint("a", i), nil, 0)
+			tx.Set(pairing.Rows+fmt.Sprint(prefix, i), nil, 0)
+			tx.Set(pairing.Partners+fmt.Sprint(prefix, i), nil, 0)
 		}
 	})
 	p.apply()
 	require.Empty(t, firstUnpaired(p.view(), 1, "z"))
 	p.reads = 0
+	return p
+}
+
+// Paired rows are passed once, and then no more, although their partners are written again and again.
+func TestUnpairedPassesRowsOnce(t *testing.T) {
+	p := searchedPairs(t, "a")
 	for i := range 100 {
 		end := fmt.Sprint("b", i)
 		p.call(func(tx *state.Tx) {
@@ -184,16 +190,7 @@ func TestUnpairedPassesRowsOnce(t *testing.T) {
 
 // Bursts of many unpaired rows do not make a node forget the paired rows behind them.
 func TestUnpairedAfterBursts(t *testing.T) {
-	p := newPairs(t)
-	p.call(func(tx *state.Tx) {
-		for i := range 5000 {
-			tx.Set(pairing.Rows+fmt.Sprint("b", i), nil, 0)
-			tx.Set(pairing.Partners+fmt.Sprint("b", i), nil, 0)
-		}
-	})
-	p.apply()
-	require.Empty(t, firstUnpaired(p.view(), 1, "z"))
-	p.reads = 0
+	p := searchedPairs(t, "b")
 	for burst := range 3 {
 		p.call(func(tx *state.Tx) {
 			for i := range 50 {
