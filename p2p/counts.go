@@ -25,6 +25,16 @@ type Counts struct {
 	Unbonds uint64            // ended
 	Refused map[string]uint64 // refused bonds, by reason: key, machine, log, version
 	Gossip  GossipCounts
+	Relay   RelayCounts
+}
+
+// RelayCounts has the totals of relaying and hole punching.
+type RelayCounts struct {
+	Bytes        uint64            // that this node relayed for others
+	Circuits     int               // connections that this node relays for others, now
+	Reservations int               // relays through which others can reach this node, now
+	Peers        int               // peers that this node reaches only through a relay, now
+	Punches      map[string]uint64 // attempts at a direct connection, by outcome: direct, failed
 }
 
 // GossipCounts has the totals of a node's gossip topics.
