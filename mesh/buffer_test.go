@@ -93,7 +93,7 @@ func TestLinkReadsParts(t *testing.T) {
 			data := l.buf.grow(want).data
 			n := copy(data[len(data):cap(data)], rest[:min(len(rest), rapid.IntRange(1, 10_000).Draw(t, "read"))])
 			rest = rest[n:]
-			want = l.add(n)
+			want, _ = l.add(n)
 			require.Positive(t, want)
 			if rapid.Bool().Draw(t, "take") {
 				got = append(got, l.take(r)...)

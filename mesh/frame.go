@@ -21,7 +21,8 @@ const (
 	frameStart    = 2 // stream: number of the first item, epoch
 	frameItem     = 3 // number, value
 	frameEnd      = 4 // outcome, texts of the error
-	frameReceived = 5 // stream, from the consumer: items received on this connection
+	frameReceived = 5 // stream, from the consumer: items received on this connection and those that it continues
+	frameMove     = 6 // stream, in place of an open frame and as its answer: this connection continues the other one
 )
 
 // The outcomes in an end frame.
@@ -31,6 +32,7 @@ const (
 	endRefused  = 2 // nothing ran, and the connection ends
 	endBusy     = 3 // nothing ran; another node may have room
 	endMistyped = 4 // nothing ran; the argument has another type
+	endMoved    = 5 // the next items of the stream are on the connection that began with a move frame
 )
 
 const (

@@ -11,6 +11,7 @@ import (
 const (
 	minRead  = 2 << 10  // bytes of free memory for a read
 	maxLinks = 64 << 20 // bytes of unread items that the links of a Host share
+	minRetry = 50 * time.Millisecond
 	maxRetry = 5 * time.Second
 )
 
@@ -124,7 +125,7 @@ func (l *link) run(ctx context.Context) {
 		}
 		l.setState(failed)
 		l.mu.Unlock()
-		delay = min(max(2*delay, 50*time.Millisecond), maxRetry)
+		delay = min(max(2*delay, minRetry), maxRetry)
 		select {
 		case <-time.After(delay):
 		case <-ctx.Done():
@@ -145,33 +146,45 @@ func (l *link) setState(s linkState) {
 	}
 }
 
-// receive connects, and reads items until the connection ends.
+// receive connects, and reads items until a connection ends that no other one continues.
 func (l *link) receive(ctx context.Context) {
 	conn, err := l.host.Dial(ctx, l.target.peer, l.target.service)
 	if err != nil {
 		return
 	}
-	defer func() { _ = conn.Close() }()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	l.mu.Lock()
 	l.setState(connecting)
 	open, begin := appendFrame(nil, frameOpen, l.next, []byte(l.epoch)), l.buf.last()
 	l.mu.Unlock()
-	if _, err := conn.Write(open); err != nil {
-		return
-	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	ended := false
-	defer func() {
+	for ; conn != nil; open = nil {
+		current, ended := conn, false
+		stop := context.AfterFunc(ctx, func() { _ = current.Close() })
+		if open != nil {
+			_, _ = current.Write(open) // a failure also ends the reads
+		}
+		wg.Go(func() { l.acknowledge(current, begin, &ended) })
+		m := startMove(ctx, l.host, l.target, current)
+		conn = m.finish(l.read(ctx, current, m.allow))
+		stop()
+		wg.Go(func() { _ = current.Close() }) // the next connection does not wait for that
 		l.mu.Lock()
 		ended = true
 		l.changed.Broadcast()
 		l.mu.Unlock()
-	}()
-	wg.Go(func() { l.acknowledge(conn, begin, &ended) })
+	}
+}
+
+// read reads frames until conn ends, and reports whether the producer has moved to another connection. It calls
+// started before each read that follows the producer's start frame.
+func (l *link) read(ctx context.Context, conn io.Reader, started func()) (moved bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for want := minRead; want > 0; {
-		l.mu.Lock()
+		if l.state == connected {
+			started()
+		}
 		for l.buf.size >= l.room && l.taken < l.buf.last() && ctx.Err() == nil {
 			l.changed.Wait()
 		}
@@ -179,21 +192,18 @@ func (l *link) receive(ctx context.Context) {
 		l.mu.Unlock()
 		n, err := conn.Read(data[len(data):cap(data)])
 		l.mu.Lock()
-		want = l.add(n)
-		if err != nil {
-			want = 0
+		if want, moved = l.add(n); err != nil {
+			break
 		}
-		if want == 0 {
-			l.buf.trim()
-		}
-		l.mu.Unlock()
 	}
+	l.buf.trim()
+	return moved
 }
 
 // add adds the frames in the next n bytes of the buffer. It returns how much memory the next
 // read needs, or 0 if the producer has ended the connection or broken the protocol. l.mu is
 // held.
-func (l *link) add(n int) (want int) {
+func (l *link) add(n int) (want int, moved bool) {
 	c := l.buf.chunks[len(l.buf.chunks)-1]
 	c.data = c.data[:len(c.data)+n]
 	before := l.buf.last()
@@ -209,9 +219,9 @@ func (l *link) add(n int) (want int) {
 		f, size, err := parseFrame(rest)
 		switch {
 		case err != nil:
-			return 0
+			return 0, false
 		case size > len(rest):
-			return max(minRead, min(size-len(rest), len(rest))) // memory comes with the data
+			return max(minRead, min(size-len(rest), len(rest))), false // memory comes with the data
 		case f.kind == frameStart && l.state == connecting && len(f.body) <= maxEpoch:
 			if l.epoch != string(f.body) {
 				begin := position{string(f.body), f.n}
@@ -228,7 +238,7 @@ func (l *link) add(n int) (want int) {
 		case f.kind == frameItem && l.state == connected && f.n >= l.next && f.n+1 != 0:
 			l.next = f.n + 1
 		default:
-			return 0
+			return 0, f.kind == frameEnd && f.n == endMoved
 		}
 		c.ends = append(c.ends, c.end()+size)
 		l.buf.size += size

@@ -30,6 +30,9 @@
 // Values travel as CBOR, and a []byte as it is. A value can take up to 1 MiB when
 // encoded. To send more, use [Function.CallSeq].
 //
+// A node may find a better path to a peer, such as a direct one in place of a relay. Streams
+// then move there, and miss no item by that. Running calls end on the path on which they began.
+//
 // # Access
 //
 // The [Host] determines which nodes can take part. A *logmesh.Node reaches all nodes of
@@ -66,6 +69,9 @@ type Host interface {
 	// Dial connects to a service of a peer, which may be the node itself. Closing the
 	// connection at either end also ends pending reads and writes at the other. Data that
 	// the accepting side wrote before it closed still arrives.
+	//
+	// The connection may have a method Superseded() <-chan struct{}. The Host closes that channel
+	// when Dial would take a better path to the peer, and keeps the connection open.
 	Dial(ctx context.Context, peer codec.PeerID, service string) (io.ReadWriteCloser, error)
 
 	// Lookup returns the peers that announce service, the nearest first. The node itself

@@ -42,12 +42,14 @@ type producer struct {
 	cut       int // consumers that Close disconnected
 }
 
-// An outlet is the connection of a producer to a consumer.
+// An outlet carries the items of a producer to a consumer, on one connection after the other.
 type outlet struct {
 	peer     Peer
-	conn     io.Closer
 	changed  sync.Cond // signals new items and changes of the fields below
-	sent     uint64    // items on this connection
+	conn     io.Closer // for the next items
+	previous io.Closer // from which the outlet has moved to conn; may be nil
+	next     uint64    // number of the next item
+	sent     uint64    // items on all its connections
 	received uint64    // items that the consumer's fastest loop has received
 	closed   bool
 }
@@ -156,82 +158,132 @@ func (p *producer) addTo(c *status.MeshCounts) {
 	c.Consumers += len(p.consumers)
 }
 
-// serve sends items to one consumer.
+// serve serves one connection of a consumer.
 func (p *producer) serve(peer Peer, conn io.ReadWriteCloser, limit int) {
 	r := bufio.NewReaderSize(conn, 256)
 	timeout := time.AfterFunc(handshakeTime, func() { _ = conn.Close() })
-	open, err := readFrame(r, maxEpoch)
-	if !timeout.Stop() || err != nil || open.kind != frameOpen {
+	first, err := readFrame(r, maxEpoch)
+	if !timeout.Stop() || err != nil {
 		return
 	}
-	c := &outlet{peer: peer, conn: conn}
-	c.changed.L = &p.mu
+	var c *outlet
+	var answer []byte
+	switch first.kind {
+	case frameOpen:
+		c, answer = p.open(peer, conn, position{string(first.body), first.n}, limit)
+	case frameMove:
+		c, answer = p.move(peer, conn), moveFrame
+	default:
+		return
+	}
+	if c == nil {
+		refuse(conn, "the producer is closed or has no room")
+		return
+	}
+	closed := make(chan struct{})
+	go func() {
+		defer close(closed)
+		p.readReceived(c, conn, r)
+	}()
+	if moved := p.send(c, conn, answer); !moved {
+		end(conn, endDone, nil)
+		return
+	}
+	end(conn, endMoved, nil)
+	<-closed // the Host may give up the path when the connection is closed, with the items that are on their way
+}
+
+// open adds an outlet that begins at a position, and returns it with its start frame. It returns nil if the producer
+// is closed or has no room.
+func (p *producer) open(peer Peer, conn io.Closer, from position, limit int) (c *outlet, start []byte) {
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	others := 0
 	for other := range p.consumers {
 		if other.peer.ID == peer.ID {
+			other.closed = true
 			closeSoon(other.conn) // a node needs one connection; it has lost the other
 		} else {
 			others++
 		}
 	}
 	if p.closed || others >= limit {
-		p.mu.Unlock()
-		refuse(conn, "the producer is closed or has no room")
-		return
+		return nil, nil
 	}
-	next := open.n
-	if string(open.body) != string(p.epoch) || next > p.buf.last() {
-		next = p.buf.last()
+	if from.epoch != string(p.epoch) || from.next > p.buf.last() {
+		from.next = p.buf.last()
 	}
-	next = max(next, p.buf.first)
+	c = &outlet{peer: peer, conn: conn, next: max(from.next, p.buf.first)}
+	c.changed.L = &p.mu
 	p.consumers[c] = true
 	p.changed.Broadcast()
-	p.mu.Unlock()
-	go p.readReceived(c, r)
+	return c, appendFrame(nil, frameStart, c.next, p.epoch)
+}
 
-	_, err = conn.Write(appendFrame(nil, frameStart, next, p.epoch))
+// move makes the outlet of a peer continue on conn. It returns nil if the peer has no outlet.
+func (p *producer) move(peer Peer, conn io.Closer) *outlet {
 	p.mu.Lock()
-	for !c.closed && err == nil {
-		next = max(next, p.buf.first)
+	defer p.mu.Unlock()
+	for c := range p.consumers {
+		if c.peer.ID != peer.ID || c.closed {
+			continue
+		}
+		if c.previous != nil {
+			closeSoon(c.previous) // a consumer reads it to its end before it moves again
+		}
+		c.previous, c.conn = c.conn, conn
+		c.changed.Broadcast()
+		return c
+	}
+	return nil
+}
+
+// send writes answer and then items to conn, until the outlet has moved to another connection or has ended.
+func (p *producer) send(c *outlet, conn io.WriteCloser, answer []byte) (moved bool) {
+	_, err := conn.Write(answer)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for c.conn == conn && !c.closed && err == nil {
+		c.next = max(c.next, p.buf.first)
 		// At most p.room items are on their way. More would be old when they are received.
-		items, n, from := p.buf.read(next, c.received+p.room-c.sent)
+		items, n, from := p.buf.read(c.next, c.received+p.room-c.sent)
 		if n == 0 {
-			if p.closed && next == p.buf.last() && c.received == c.sent {
+			if p.closed && c.next == p.buf.last() && c.received == c.sent {
 				break
 			}
 			c.changed.Wait()
 			continue
 		}
-		next += n
+		c.next += n
 		c.sent += n
 		p.mu.Unlock()
 		_, err = conn.Write(items)
 		p.mu.Lock()
 		p.buf.release(from)
 	}
+	if c.conn != conn {
+		return true
+	}
+	if c.previous != nil {
+		closeSoon(c.previous)
+	}
 	delete(p.consumers, c)
 	p.changed.Broadcast()
-	p.mu.Unlock()
-	end(conn, endDone, nil)
+	return false
 }
 
-// readReceived reads how much the consumer has received, until the connection is closed.
-func (p *producer) readReceived(c *outlet, r *bufio.Reader) {
-	for {
+// readReceived reads how much the consumer has received, until conn is closed.
+func (p *producer) readReceived(c *outlet, conn io.Closer, r *bufio.Reader) {
+	for ok := true; ok; {
 		f, err := readFrame(r, 0)
 		p.mu.Lock()
-		if err != nil || f.kind != frameReceived || f.n > c.sent {
-			c.closed = true
-		} else {
+		if ok = err == nil && f.kind == frameReceived && f.n <= c.sent; ok {
 			c.received = max(c.received, f.n)
+		} else if c.conn == conn {
+			c.closed = true
 		}
-		closed := c.closed
 		c.changed.Signal()
 		p.mu.Unlock()
-		if closed {
-			_ = c.conn.Close() // a write may wait
-			return
-		}
 	}
+	_ = conn.Close() // a write may wait
 }

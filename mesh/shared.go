@@ -112,6 +112,12 @@ type session struct {
 	used   bool // it has carried a call
 	open   bool // a call has not ended
 	expiry *time.Timer
+	closed func() // ends the wait for a better path
+}
+
+func (c *session) Close() error {
+	c.closed()
+	return c.ReadWriteCloser.Close()
 }
 
 // A pool has the connections to one target.
@@ -125,7 +131,9 @@ type pool struct {
 // are taken, it waits for placeTime: more connections would slow the calls on the others. give ends the use.
 func (s *Shared) session(ctx context.Context, h Host, t target) (*session, error) {
 	c, err := s.take(ctx, t)
-	if c != nil || err != nil {
+	if c != nil && isSuperseded(c.ReadWriteCloser) {
+		closeSoon(c)
+	} else if c != nil || err != nil {
 		return c, err
 	}
 	conn, err := h.Dial(ctx, t.peer, t.service)
@@ -133,7 +141,9 @@ func (s *Shared) session(ctx context.Context, h Host, t target) (*session, error
 		s.give(t, nil)
 		return nil, err
 	}
-	return &session{ReadWriteCloser: conn, r: bufio.NewReader(conn)}, nil
+	c = &session{ReadWriteCloser: conn, r: bufio.NewReader(conn)}
+	c.closed = afterSuperseded(conn, func() { s.expire(t, c) })
+	return c, nil
 }
 
 // take takes a place. The session is nil if there is no idle one.
@@ -188,6 +198,10 @@ func (s *Shared) give(t target, c *session) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if c != nil && isSuperseded(c.ReadWriteCloser) { // under the lock, or expire could miss it
+		closeSoon(c)
+		c = nil
+	}
 	p := s.pools[t]
 	if len(p.waiting) > 0 {
 		p.waiting[0] <- c
