@@ -58,3 +58,10 @@ func TestErrorsHaveNoTicket(t *testing.T) {
 		require.NotContains(t, err.Error(), ticket[len(ticket)-30:len(ticket)-15])
 	}
 }
+
+func TestRelayWords(t *testing.T) {
+	for _, word := range []string{"", "members", "all", "off"} {
+		require.NoError(t, logmesh.Config{Relay: word}.Validate())
+	}
+	require.ErrorContains(t, logmesh.Config{Relay: "on"}.Validate(), "it must be members, all or off")
+}
