@@ -74,6 +74,9 @@ func ParseListen(s string) (ma.Multiaddr, error) {
 	if _, err := addr.ValueForProtocol(ma.P_P2P); err == nil {
 		return nil, fmt.Errorf("multiaddr %q: part /p2p names a peer; it is for dialling, not for listening", s)
 	}
+	if websocketScheme(addr) == "https" {
+		return nil, fmt.Errorf("multiaddr %q: a node has no certificate; listen on /ws behind a proxy that has one, and announce the proxy's /wss", s)
+	}
 	return addr, nil
 }
 
@@ -82,7 +85,7 @@ func ParseListen(s string) (ma.Multiaddr, error) {
 const maxAnnounce = 180
 
 // ParseAnnounce checks a multiaddr to announce: an IP address or a DNS name, with a
-// port of TCP or QUIC, or without a port for those on which the node listens.
+// port of TCP, WebSocket or QUIC, or without a port for those on which the node listens.
 func ParseAnnounce(s string) (ma.Multiaddr, error) {
 	addr, err := parseAddr(s)
 	if err != nil {
@@ -102,7 +105,7 @@ func ParseAnnounce(s string) (ma.Multiaddr, error) {
 	case len(addr) > 1 && addr[1].Value() == "0":
 		return bad("others cannot dial port 0")
 	case len(addr) > 1 && !dialledByPeers(addr):
-		return bad("after the host only /tcp/PORT or /udp/PORT/quic-v1 may follow")
+		return bad("after the host only /tcp/PORT, /tcp/PORT/ws, /tcp/PORT/wss or /udp/PORT/quic-v1 may follow")
 	}
 	return addr, nil
 }
@@ -143,7 +146,7 @@ func splitPeer(s string) (where ma.Multiaddr, id peer.ID, err error) {
 	case len(where) == 0:
 		return nil, "", fmt.Errorf("multiaddr %q: nothing stands before /p2p that could be dialled", s)
 	case id == "" && !dialledByPeers(where):
-		return nil, "", fmt.Errorf("multiaddr %q: it must end in /tcp/PORT, /udp/PORT/quic-v1 or /p2p/ID", s)
+		return nil, "", fmt.Errorf("multiaddr %q: it must end in /tcp/PORT, /tcp/PORT/ws, /tcp/PORT/wss, /udp/PORT/quic-v1 or /p2p/ID", s)
 	}
 	return where, id, nil
 }

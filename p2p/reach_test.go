@@ -91,7 +91,7 @@ func TestParseAnnounce(t *testing.T) {
 		"node1.example.org":         "must begin with a slash",
 		"/ip4/0.0.0.0/tcp/4001":     "unspecified",
 		"/ip4/203.0.113.7/tcp/0":    "port 0",
-		"/ip4/203.0.113.7/udp/4001": "only /tcp/PORT or /udp/PORT/quic-v1",
+		"/ip4/203.0.113.7/udp/4001": "only /tcp/PORT, /tcp/PORT/ws, /tcp/PORT/wss or /udp/PORT/quic-v1",
 		"/ip4/203.0.113.7/tcp/1/p2p/" + string(codec.PeerID(idOf(t, 1).String())): "only /tcp/PORT",
 		"/tcp/4001":                         "must begin with /ip4",
 		"/dns4/" + strings.Repeat("a", 200): "at most 180",
