@@ -18,6 +18,7 @@ var (
 	netBytes    = newCounter("network_bytes", "Bytes of all streams, before encryption, by direction: received, sent.", "direction")
 	netBlocked  = newCounter("network_limit_refusals", "Refusals by a resource limit, by kind: conn, stream, peer, protocol, service, memory.", "kind")
 	netRefused  = newCounter("network_bond_refusals", "Refused bonds, by the difference: key, machine, log, version, identity.", "field")
+	punches     = newCounter("relay_punches", "Attempts to replace a relayed connection by hole punching, by outcome: direct, failed.", "outcome")
 	gossipIn    = newCounter("gossip_messages", "Received messages by topic (network, group) and outcome: delivered, duplicate, ignored, rejected, overload.", "topic", "outcome")
 	gossipRPCs  = newCounter("gossip_rpcs", "RPCs of gossip: received, sent, dropped because a peer's queue was full.", "direction")
 	gossipBytes = newCounter("gossip_bytes", "Bytes of gossip RPCs, by direction.", "direction")
@@ -29,6 +30,10 @@ var networkMetrics = []metric[p2p.Counts]{
 	gaugeOf("network_reserved_bytes", "Memory that connections and streams have reserved.", func(c p2p.Counts) any { return c.Memory }),
 	counterOf("network_bonds", "New bonds with peers.", func(c p2p.Counts) any { return c.Bonds }),
 	counterOf("network_bonds_ended", "Ended bonds with peers.", func(c p2p.Counts) any { return c.Unbonds }),
+	counterOf("relay_bytes", "Bytes that this node relayed for others.", func(c p2p.Counts) any { return c.Relay.Bytes }),
+	gaugeOf("relay_circuits", "Connections that this node relays for others.", func(c p2p.Counts) any { return c.Relay.Circuits }),
+	gaugeOf("relay_reservations", "Relays through which others can reach this node.", func(c p2p.Counts) any { return c.Relay.Reservations }),
+	gaugeOf("relay_peers", "Peers that this node reaches only through a relay.", func(c p2p.Counts) any { return c.Relay.Peers }),
 	gaugeOf("gossip_peers", "Peers with an open gossip stream.", func(c p2p.Counts) any { return c.Gossip.TopicPeers }),
 	counterOf("gossip_grafts", "Peers that joined a mesh.", func(c p2p.Counts) any { return c.Gossip.Grafts }),
 	counterOf("gossip_prunes", "Peers that left a mesh.", func(c p2p.Counts) any { return c.Gossip.Prunes }),
@@ -39,6 +44,7 @@ var networkMetrics = []metric[p2p.Counts]{
 var (
 	blockedKinds  = []string{"conn", "stream", "peer", "protocol", "service", "memory"}
 	refusedFields = []string{"key", "machine", "log", "version", "identity"}
+	punchOutcomes = []string{"direct", "failed"}
 	topics        = []string{"network", "group"}
 	outcomes      = []string{"delivered", "duplicate", "ignored", "rejected", "overload"}
 	directions    = []string{"received", "sent", "dropped"}
@@ -57,6 +63,9 @@ func (s scrape) network(c p2p.Counts) {
 	}
 	for _, field := range refusedFields {
 		s.put(netRefused, c.Refused[field], field)
+	}
+	for _, outcome := range punchOutcomes {
+		s.put(punches, c.Relay.Punches[outcome], outcome)
 	}
 	s.gossip(c.Gossip)
 }

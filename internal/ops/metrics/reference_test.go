@@ -38,6 +38,7 @@ var subsystems = []struct{ name, about string }{
 	{"catchup", "Catch-up"},
 	{"provider", "Serving blocks"},
 	{"network", "The network"},
+	{"relay", "Relays and hole punching"},
 	{"gossip", "Gossip"},
 	{"actors", "Actors"},
 	{"mesh", "Streams and functions. The group is empty if all nodes of the network use them"},
