@@ -121,6 +121,21 @@ func TestMemberDownAdvice(t *testing.T) {
 	require.Contains(t, text(refused), "start it", "it does not answer any more")
 }
 
+// No alert says to start a member that may run behind a router, or to announce an address of it.
+func TestAdviceBehindRouters(t *testing.T) {
+	const home, server = "/ip4/192.168.1.2/tcp/4001", "/ip4/192.0.2.1/tcp/4001"
+	for says, named := range map[string][]string{"its relay server": {home, server + "/p2p/server/p2p-circuit"}, "reach a relay": {home}} {
+		s := &status.Status{
+			NoQuorum: &status.NoQuorum{Missing: []codec.PeerID{"home"}},
+			Members:  []status.MemberStatus{{Peer: "server", Connected: true, Addrs: []string{server}}, {Peer: "home", Addrs: named}},
+		}
+		all := slices.Concat(memberProblems(s, nil, time.Now()), ownProblems(s, time.Now()))
+		require.Len(t, all, 2)
+		require.Contains(t, all[0].text, says)
+		require.NotRegexp(t, "start|--announce", all[0].text+all[1].text)
+	}
+}
+
 // Problems of others, and old ones, are no alerts.
 func TestNoAlert(t *testing.T) {
 	now := time.Now()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/ops/addrs"
 	"github.com/logmesh/logmesh/p2p"
 	"github.com/logmesh/logmesh/status"
 )
@@ -56,7 +57,7 @@ func ownProblems(s *status.Status, now time.Time) (out []problem) {
 	}
 	switch {
 	case s.NoQuorum != nil:
-		out = append(out, problem{id: status.AlertNoQuorum, text: s.NoQuorum.String() + "; start the missing voters", since: s.NoQuorum.Since})
+		out = append(out, problem{id: status.AlertNoQuorum, text: s.NoQuorum.String() + "; " + regainQuorum(s), since: s.NoQuorum.Since})
 	case s.Open && s.Role != "none" && s.Leader == "":
 		out = append(out, problem{
 			id: status.AlertNoLeader, hold: noLeaderHold,
@@ -150,11 +151,31 @@ func memberDown(s *status.Status, m status.MemberStatus, refusals []p2p.Refusal,
 	if i := slices.IndexFunc(s.Unreachable, func(u status.UnreachablePeer) bool { return u.Peer == m.Peer }); i >= 0 {
 		text += " (" + s.Unreachable[i].Reason + ")"
 	}
-	text += ": start it; if it runs, let it name an address that others reach with --announce"
+	return text + ": " + Reconnect(s, m)
+}
+
+// Reconnect returns the remedy for a member that is not connected.
+func Reconnect(s *status.Status, m status.MemberStatus) string {
+	text := "if it does not run, start it; if it runs, open its port, or let it name an address that others reach with --announce"
+	if _, relays := addrs.Split(m.Addrs); len(relays) > 0 {
+		text = "it is behind a router, and may well run: see whether it is online, and whether both nodes reach its relay " + codec.ShortPeers(relays)
+	} else if addrs.Hidden(m, s.Members) {
+		text = "it may run behind a router: see whether it is online, and whether both nodes reach a relay (docs/nat.md)"
+	}
 	if s.NoQuorum == nil {
 		text += "; only if it will not come back, remove it with `logmesh members remove`"
 	}
 	return text
+}
+
+// regainQuorum returns the remedy for a lost majority.
+func regainQuorum(s *status.Status) string {
+	for _, m := range s.Members {
+		if (m.Self || slices.Contains(s.NoQuorum.Missing, m.Peer)) && addrs.Hidden(m, s.Members) {
+			return "voters may run behind routers: see whether they are online, and whether their relays run"
+		}
+	}
+	return "start the missing voters, or repair the network between them"
 }
 
 // syncProblems returns the problems of the running or last sync session, which may be nil.

@@ -142,7 +142,7 @@ func (s *stall) Read(p []byte) (int, error) {
 func (s *Server) verify(r *http.Request, _ []byte) (any, error) {
 	c, err := s.node.Verify(r.Context())
 	if errors.Is(err, logmesh.ErrAlone) {
-		return nil, fail(CodeRefused, "start the other members", "%v", err)
+		return nil, fail(CodeRefused, "`logmesh doctor` says why the other members are not connected", "%v", err)
 	}
 	return c, err
 }

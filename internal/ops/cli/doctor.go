@@ -35,7 +35,7 @@ func (a *app) doctorCommand() *cobra.Command {
 		Short: "Check a node for common faults, and name the remedies",
 		Long: `Check a node for common faults. The command examines its directory and key, the free space and sync
 time of its disk, the limit of open files, its ports, and the token and certificate of its API. If the node
-runs, it also examines the group: alerts, disconnected members, and the versions and clocks of the peers.
+runs, it also examines the group: alerts, disconnected members, relays, and the versions and clocks of the peers.
 Each line is ok, a warning or a fault, with the remedy.
 
 The exit status is 0 without a fault, 1 with one, and 2 for wrong use.`,

@@ -216,7 +216,7 @@ func TestPlantedFaults(t *testing.T) {
 		},
 		"this machine only": {
 			func(_ *Subject, n *fakeNode) { n.status.Reach[0].Addr = "/ip4/127.0.0.1/tcp/4001" },
-			"address", Fault, "this machine only", "--listen",
+			"address", Warning, "it listens on loopback, and has no relay", "--listen",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -263,6 +263,17 @@ func TestReach(t *testing.T) {
 			require.Equal(t, c.level == Warning, strings.Contains(f[0].Mend, "--announce"))
 		})
 	}
+}
+
+// A node on loopback without a relay is at fault if it lacks a member.
+func TestOutOfReach(t *testing.T) {
+	st := healthyNode().status
+	st.Reach[0].Addr, st.Members[1].Connected = "/ip4/127.0.0.1/tcp/4001", false
+	var f findings
+	reach(&f, st)
+	require.Equal(t, Fault, f[0].Level)
+	require.Contains(t, f[0].Text, "this machine only")
+	require.Contains(t, f[0].Mend, "--listen")
 }
 
 func TestTakenPortIsFound(t *testing.T) {

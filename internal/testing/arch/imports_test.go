@@ -50,7 +50,8 @@ var layers = []layer{
 	{"p2p/p2ptest", []string{"codec", "p2p"}},
 	{"p2p/p2ptest/plain", []string{"codec", "p2p/p2ptest"}},
 	{"internal/ops/metrics", []string{"codec", "status", "internal/engine/catchup", "internal/engine/ledger", "actors", "p2p"}},
-	{"internal/ops/alerts", []string{"codec", "status", "p2p"}},
+	{"internal/ops/addrs", []string{"codec", "status"}},
+	{"internal/ops/alerts", []string{"codec", "status", "p2p", "internal/ops/addrs"}},
 	{"internal/ops/backups", []string{"codec", "status", "internal/engine/database", "internal/engine/groupdir"}},
 	{"internal/testing/seam", []string{"internal/engine/ledger", "internal/engine/state", "p2p"}},
 	{".", []string{
@@ -63,7 +64,7 @@ var layers = []layer{
 	{"internal/ops/web/webtest", nil},
 	{"internal/ops/web", []string{"docs", "codec", ".", "internal/ops/api"}}, // its tests make pictures; the page is files alone
 	{"internal/ops/support", nil},
-	{"internal/ops/doctor", []string{"codec", "status", "internal/engine/datadir", "internal/engine/groupdir", "internal/engine/openfiles", "internal/engine/ledger", "internal/ops/shell", "p2p", "."}},
+	{"internal/ops/doctor", []string{"codec", "status", "internal/engine/datadir", "internal/engine/groupdir", "internal/engine/openfiles", "internal/engine/ledger", "internal/ops/addrs", "internal/ops/alerts", "internal/ops/shell", "p2p", "."}},
 	{"internal/testing/sim", []string{
 		"codec", "internal/engine/access", "internal/engine/state", "internal/engine/consensus", "internal/engine/catchup", "internal/engine/groupdir", "internal/engine/ledger", "internal/testing/sim/disk", "actors",
 	}},
@@ -96,7 +97,7 @@ var layers = []layer{
 // testsMay has more packages that test files may import: machines for tests, and
 // packages that run nodes, damage a ledger, attack a node or measure a disk. They may also
 // import their own package and those below it.
-var testsMay = []string{"codec", "status", "machine/...", "mesh/...", "collections", "internal/engine/state", "internal/engine/value", "internal/engine/ledger/ledgertest", "p2p/p2ptest", "internal/testing/bench", "internal/testing/golden", "internal/testing/longtest", "logmeshtest"}
+var testsMay = []string{"codec", "status", "machine/...", "mesh/...", "collections", "internal/engine/state", "internal/engine/value", "internal/engine/pipe", "internal/engine/ledger/ledgertest", "p2p/p2ptest", "internal/testing/bench", "internal/testing/golden", "internal/testing/longtest", "logmeshtest"}
 
 // clientTestsMay has the packages with which the tests of the client serve the API.
 var clientTestsMay = []string{".", "internal/ops/api"}
