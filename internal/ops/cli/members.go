@@ -238,7 +238,10 @@ func (a *app) peersCommand() *cobra.Command {
 		Long: `Show the connected peers of a node: members of the group, and other nodes of the network. A bonded
 peer has proved the group key. Other peers get no data of the group. The rates are present ones, and
 IN is what the node receives. A second list has the members and bootstrap peers that the node cannot
-reach, with the reason.`,
+reach, with the reason.
+
+If a peer is behind a router, PATH says whether the connection is direct, or leads through a relay. Lines below
+the table say why hole punching failed, and for which peers this node relays.`,
 		Example: `  logmesh peers
   logmesh peers --data node2
   logmesh peers --json`,
@@ -257,7 +260,8 @@ reach, with the reason.`,
 	return a.jsonFlag(cmd, "print JSON")
 }
 
-// peerLines returns the table of the connected peers, and a line for each peer that is not reached.
+// peerLines returns the table of the connected peers, the notes about their paths, and a line for each peer that is
+// not reached.
 func (a *app) peerLines(peers []logmesh.PeerStatus, unreachable []logmesh.UnreachablePeer) []string {
 	bonded := 0
 	for _, p := range peers {
@@ -269,10 +273,22 @@ func (a *app) peerLines(peers []logmesh.PeerStatus, unreachable []logmesh.Unreac
 	if len(peers) > 0 {
 		lines = a.tableLines(show.Peers(peers), fmt.Sprintf("%d connected, %d bonded", len(peers), bonded))
 	}
+	for _, p := range peers {
+		if note := show.PathNote(p); note != "" {
+			lines = append(lines, show.Clean(fmt.Sprintf("%s is reached %s; %s", p.Peer.Short(), reachedHow(p), note)))
+		}
+	}
 	for _, u := range unreachable {
 		lines = append(lines, show.Clean(fmt.Sprintf("%s is not reached: %s", u.Peer.Short(), u.Reason)))
 	}
 	return lines
+}
+
+func reachedHow(p logmesh.PeerStatus) string {
+	if p.Relay != "" {
+		return "through the relay " + p.Relay.Short()
+	}
+	return "directly"
 }
 
 func (a *app) verifyCommand() *cobra.Command {

@@ -22,6 +22,7 @@ import (
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/database"
 	"github.com/logmesh/logmesh/internal/engine/errno"
+	"github.com/logmesh/logmesh/internal/ops/addrs"
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/api/transport"
 	"github.com/logmesh/logmesh/internal/ops/kv"
@@ -341,9 +342,18 @@ func (a *app) announce(p plan, node *logmesh.Node, group *logmesh.Group, apiAddr
 	} else {
 		line("  join with  %s", shell.Line(programName(), "run", "--data", nextDirName(p.node.Data), "--group-key", key, "--join"))
 		lines[len(lines)-1] += " " + t.String() // it has no secret
+		if joinsFromAfar(group.Status(), t.Peers, p.node.Peers) {
+			line("  %-9s  other networks may not reach these addresses: `logmesh ticket` names all members and relays", "")
+		}
 	}
 	a.tell(strings.Join(lines, "\n")) // in one write, so that no log record comes between them
 	return nil
+}
+
+// joinsFromAfar reports whether a node with the addresses own has a member or a peer in a wider network.
+func joinsFromAfar(st logmesh.Status, own, peers []string) bool {
+	others := append([]logmesh.MemberStatus{{Addrs: peers}}, st.Members...)
+	return addrs.Hidden(logmesh.MemberStatus{Addrs: own}, others)
 }
 
 // shownAPI is an API's address for people.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/ops/addrs"
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/cli/show"
 	"github.com/logmesh/logmesh/internal/ops/cli/top"
@@ -178,8 +179,12 @@ func screen(st logmesh.Status) string {
 		add([]string{"phase", ""}[i], "%s", line)
 	}
 	add("leader", "%s  term %d", cmp.Or(string(st.Leader), "none known"), st.Term)
-	if len(st.Reach) > 0 {
-		add("address", "%s", ownAddress(st.Reach))
+	own, relays := addrs.Own(st.Reach)
+	if len(own) > 0 {
+		add("address", "%s", ownAddress(own))
+	}
+	if len(relays) > 0 {
+		add("relays", "others reach this node through %s", codec.ShortPeers(relays))
 	}
 	indexes := fmt.Sprintf("%s  applied %s", show.Count(st.Committed), show.Count(st.Applied))
 	end := fmt.Sprintf("last %s  commits %s", show.Count(st.Last), show.Speed(st.CommitPerSec))

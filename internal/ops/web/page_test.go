@@ -50,6 +50,7 @@ func TestPage(t *testing.T) {
 		{"QuietNode", testQuietNode, true},
 		{"Token", testToken, false},
 		{"Rights", testRights, false},
+		{"Paths", testPaths, false},
 		{"Theme", testTheme, false},
 		{"Still", testStill, false},
 		{"Tables", testTables, false},
@@ -94,6 +95,7 @@ func testScenes(t *testing.T, b *webtest.Browser) {
 		{"online", caughtUp(), "online"},
 		{"no-quorum", noQuorum(), "no quorum"},
 		{"restricted", restricted(), "online"},
+		{"relayed", relayed(), "online"},
 	} {
 		f := newFake(t, scene.picture)
 		f.last = []logmesh.SyncStatus{*caughtUp().Sync}
@@ -134,6 +136,22 @@ func testEmptyLog(t *testing.T, b *webtest.Browser) {
 	p.Until("the map comes with the first block", high+" > 200")
 	f.set(caughtUp())
 	p.Until("and that of a catch-up", `document.querySelectorAll('#legend-peers button').length === 4`)
+	p.Clean()
+}
+
+// testPaths: the table and the graph say how each member is reached.
+func testPaths(t *testing.T, b *webtest.Browser) {
+	p := b.Page(t, newFake(t, relayed()).URL, light)
+	p.Until("online", said("online"))
+	shoot(p, "paths")
+	for row, says := range []string{
+		"tcp, direct.*this node relays 1 connection for it", "tcp, direct",
+		"through the relay .*hRa7Q.*the relay is at /ip4/192.0.2.1/tcp/4001no spare relay; hole punching failed: no answer", "quic-v1, direct, punched",
+	} {
+		require.Regexp(t, says, p.Text(fmt.Sprintf("#members tr:nth-child(%d) .how", row+1)))
+	}
+	require.Equal(t, 1, p.Count(".edge.relayed"))
+	require.Contains(t, p.Text("#members-sub"), "this node relays for 2 peers")
 	p.Clean()
 }
 

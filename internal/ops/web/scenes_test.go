@@ -154,6 +154,16 @@ func restricted() api.Picture {
 	return p
 }
 
+// relayed is the group with routers between its members. This node relays for two of them.
+func relayed() api.Picture {
+	p := caughtUp()
+	p.Peers[0].Circuits, p.Peers[1].Circuits, p.Peers[3].Punched = 1, 1, true
+	far := &p.Peers[2]
+	far.Addr, far.Transport, far.Relay = p.Peers[0].Addr+"/p2p/"+string(ids[0])+"/p2p-circuit", "relay", ids[0]
+	far.InPerSec, far.PunchError = 9e3, "no answer from 198.51.100.4:4001; a router chooses random ports, or blocks UDP"
+	return p
+}
+
 // attack would run if it became HTML.
 const attack = `<script>window.hit=1</script><img src=x onerror="window.hit=1">"'><b>`
 
@@ -166,6 +176,7 @@ func hostile() api.Picture {
 	p.Status.Members[0].Peer, p.Status.Leader = bad, bad
 	p.Status.Members[1].State = bad
 	p.Peers[1].Addr, p.Peers[1].Transport, p.Peers[1].Direction, p.Peers[1].Version = bad, bad, bad, bad
+	p.Peers[2].Relay, p.Peers[2].PunchError = bad, bad
 	p.Sync.Peers[2].State, p.Sync.Peers[2].Error = bad, bad
 	p.Sync.Peers[3].Peer = bad
 	p.Sync.Waiting, p.Sync.Error = bad, bad

@@ -2,9 +2,11 @@ package show
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/internal/ops/addrs"
 	"github.com/logmesh/logmesh/status"
 )
 
@@ -104,17 +106,17 @@ func entryRate(m logmesh.MemberStatus) string {
 	return Speed(m.PerSec)
 }
 
-// addr returns the first of a member's addresses, without its peer id, and the number
-// of others.
-func addr(addrs []string) string {
-	if len(addrs) == 0 {
+// addr returns the best of a member's addresses, and the number of others. A relay is better than loopback.
+func addr(all []string) string {
+	if len(all) == 0 {
 		return Unknown
 	}
-	first, _, _ := strings.Cut(addrs[0], "/p2p/")
-	if len(addrs) > 1 {
-		first += fmt.Sprintf(" +%d", len(addrs)-1)
+	elsewhere := slices.IndexFunc(all, func(a string) bool { return addrs.ScopeOf(a) != addrs.Machine })
+	best := Address(all[max(elsewhere, 0)])
+	if len(all) > 1 {
+		best += fmt.Sprintf(" +%d", len(all)-1)
 	}
-	return first
+	return best
 }
 
 var peerColumns = []Column{
@@ -122,6 +124,7 @@ var peerColumns = []Column{
 	{Head: "ROLE"},
 	{Head: "BOND"},
 	{Head: "VIA"},
+	{Head: "PATH", Drop: 1},
 	{Head: "OPENED", Drop: 3},
 	{Head: "RTT", Right: true},
 	{Head: "IN", Right: true},
@@ -130,11 +133,17 @@ var peerColumns = []Column{
 	{Head: "ADDRESS", Drop: 2, Least: 24},
 }
 
-// Peers returns the table of connected peers, including peers that are not members.
+// Peers returns the table of connected peers, including peers that are not members. It has the column PATH only if a
+// path is relayed or punched.
 func Peers(peers []logmesh.PeerStatus) *Table {
 	t := &Table{Columns: peerColumns}
+	routers := slices.ContainsFunc(peers, func(p logmesh.PeerStatus) bool { return p.Relay != "" || p.Punched })
 	for _, p := range peers {
-		t.Add(p.Peer.Short(), p.Role, bond(p), p.Transport, p.Direction, RTT(p.RTT), Rate(p.InPerSec), Rate(p.OutPerSec), p.Version, p.Addr)
+		path := ""
+		if routers {
+			path = Path(p)
+		}
+		t.Add(p.Peer.Short(), p.Role, bond(p), p.Transport, path, p.Direction, RTT(p.RTT), Rate(p.InPerSec), Rate(p.OutPerSec), p.Version, Address(p.Addr))
 	}
 	return t
 }

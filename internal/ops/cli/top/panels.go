@@ -9,6 +9,8 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/ops/addrs"
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/cli/show"
 )
@@ -196,7 +198,12 @@ func (c canvas) asMember() []string {
 	if m.State != "" {
 		what += ", log " + m.State
 	}
-	return []string{"  member   " + what, "  listens  " + show.Clean(strings.Join(m.Addrs, "  "))}
+	direct, relays := addrs.Split(m.Addrs)
+	lines := []string{"  member   " + what, "  listens  " + show.Clean(strings.Join(direct, "  "))}
+	if len(relays) > 0 {
+		lines = append(lines, "  relays   "+show.Clean(codec.ShortPeers(relays)))
+	}
+	return lines
 }
 
 func (c canvas) asGiver() []string {
@@ -228,11 +235,18 @@ func (c canvas) asLink() []string {
 	if p.Bonded {
 		proved = "proved the group key"
 	}
-	return []string{
-		show.Clean(fmt.Sprintf("  link     %s, %s, %d streams, %s, %s", p.Addr, p.Direction, p.Streams, proved, p.Version)),
+	lines := []string{
+		show.Clean(fmt.Sprintf("  link     %s, %s, %d streams, %s, %s", show.Address(p.Addr), p.Direction, p.Streams, proved, p.Version)),
 		fmt.Sprintf("  traffic  in %s (%s), out %s (%s), since %s", show.Size(p.BytesIn), show.Rate(p.InPerSec),
 			show.Size(p.BytesOut), show.Rate(p.OutPerSec), p.Since.In(c.Now.Location()).Format(show.Stamp)),
 	}
+	if note := show.PathNote(p); note != "" || p.Punched {
+		const indent = 11
+		for i, line := range show.Wrap(strings.TrimSuffix(show.Clean(show.Path(p))+"; "+note, "; "), c.width-indent, 2) {
+			lines = append(lines, show.Pad([]string{"  path", ""}[i], indent)+line)
+		}
+	}
+	return lines
 }
 
 // sessionPanels shows the sync sessions, and the map and peers of the chosen one.

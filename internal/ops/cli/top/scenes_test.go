@@ -33,6 +33,7 @@ func scenes() map[string]Scene {
 		"paused":      paused(),
 		"looking":     looking(),
 		"restricted":  restricted(),
+		"relayed":     relayed(),
 		"sessions":    sessions(),
 		"help":        {Addr: "127.0.0.1:6171", Now: began, Picture: online(3).Picture, Page: Help},
 		"waiting":     {Addr: "127.0.0.1:6171"},
@@ -228,6 +229,19 @@ func restricted() Scene {
 	own := &st.Members[0]
 	own.Role, own.Right, own.Invitation, own.Ends = codec.RoleObserver, codec.RightRead, "web", began.Add(24*time.Hour)
 	s.Chosen = own.Peer
+	return s
+}
+
+// relayed returns a node behind a router. It relays for the first peer, has punched to the second, and looks at the
+// third, which it reaches through the first.
+func relayed() Scene {
+	s := online(4)
+	peers, last := s.Picture.Peers, &s.Picture.Status.Members[3]
+	circuit := peers[0].Addr + "/p2p/" + string(peers[0].Peer) + "/p2p-circuit"
+	peers[0].Circuits, peers[1].Punched = 1, true
+	peers[2].Addr, peers[2].Transport, peers[2].Relay, peers[2].PunchError = circuit, "relay", peers[0].Peer, "no answer from 198.51.100.4:4001"
+	last.Addrs = []string{"/ip4/127.0.0.1/tcp/4001", circuit}
+	s.Chosen = last.Peer
 	return s
 }
 

@@ -47,7 +47,7 @@ export class Links {
     const one = (p) => {
       const link = links.get(p.peer);
       const how = p.self ? 'this node' : link || p.connected ? `round trip ${roundTrip(link?.rtt_ns ?? p.rtt_ns)}` : p.distant ? 'no link needed' : 'not connected';
-      return `${letter(p.peer)} ${short(p.peer)}${p.leader ? ', leader' : ''}: ${how}`;
+      return `${letter(p.peer)} ${short(p.peer)}${p.leader ? ', leader' : ''}: ${how}${link?.relay ? `, through the relay ${short(link.relay)}` : ''}`;
     };
     return `Members and links. ${places.map(one).join('; ')}`;
   }
@@ -68,17 +68,17 @@ function setEdge(e, from, to, link) {
   const inside = link?.in_per_s ?? 0;
   const outside = link?.out_per_s ?? 0;
   const busy = Math.max(inside, outside) >= flows;
-  attr(line, 'class', link || to.connected || to.distant ? 'edge' : 'edge cut');
+  attr(line, 'class', link?.relay ? 'edge relayed' : link || to.connected || to.distant ? 'edge' : 'edge cut');
   attr(flow, 'class', !busy ? 'flow idle' : inside >= outside ? 'flow' : 'flow out');
   attr(flow, 'data-hue', hue(to.peer));
   const at = 0.4; // of the way, so that labels near this node do not meet
   const x = to.x + at * (from.x - to.x);
   const y = to.y + at * (from.y - to.y);
-  place(rtt, x, busy ? y - 3 : y + 4);
+  place(rtt, x, busy || link?.relay ? y - 3 : y + 4);
   place(rate, x, y + 10);
   const known = link?.rtt_ns || to.rtt_ns;
   text(rtt, !link && !to.connected ? to.distant ? '' : 'no link' : known > 0 ? roundTrip(known) : '');
-  text(rate, busy ? byteRate(Math.max(inside, outside)) : '');
+  text(rate, busy ? byteRate(Math.max(inside, outside)) : link?.relay ? 'relayed' : '');
 }
 
 function place(e, x, y) {

@@ -158,8 +158,10 @@ function showMembers({ status, peers, sync }) {
   $('members-right').hidden = !members.some((m) => m.right); // the group is open
   tables.members($('members'), members, byPeer);
   const here = members.filter((m) => m.connected).length;
+  const served = (peers ?? []).filter((p) => p.circuits > 0).length;
+  const relays = served > 0 ? `; this node relays for ${count(served)} peers` : '';
   text($('members-sub'), status.members.length === 0 ? `who belongs to the group is not known here yet; ${count(here)} connected`
-    : `${count(here)} of ${count(status.members.length)} connected; the group wants ${count(status.target)} ${status.target === 1 ? 'voter' : 'voters'}`);
+    : `${count(here)} of ${count(status.members.length)} connected; the group wants ${count(status.target)} ${status.target === 1 ? 'voter' : 'voters'}${relays}`);
 }
 
 /** connected are the peers of the group, before its configuration is known here. */

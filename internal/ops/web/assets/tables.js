@@ -63,7 +63,7 @@ function workLeft(sync, peer) {
 /** members shows members; links are PeerStatus by peer id. */
 export function members(tbody, all, links) {
   list(tbody, all, (m) => m.raft_id, () => el('tr', null, peerCell(),
-    el('td', null, el('span'), el('small')), el('td', { class: 'may' }, el('span'), el('small')), cell('n'), cell('n'), cell('n'), el('td', { class: 'how' }, el('span', { class: 'state' }), el('small'))),
+    el('td', null, el('span'), el('small')), el('td', { class: 'may' }, el('span'), el('small')), cell('n'), cell('n'), cell('n'), el('td', { class: 'how' }, el('span', { class: 'state' }), el('small'), el('small', { class: 'why' }))),
   (row, m) => {
     const [who, role, right, trails, applies, rtt, how] = row.children;
     setPeer(who, m.peer, m.self ? 'this node' : '');
@@ -79,9 +79,25 @@ export function members(tbody, all, links) {
     text(rtt, m.self || !here ? nothing : roundTrip(link?.rtt_ns || m.rtt_ns));
     const state = m.self ? 'self' : here ? 'connected' : m.distant ? 'distant' : 'cut';
     attr(how.firstChild, 'data-state', state);
-    text(how.firstChild, m.self ? nothing : state === 'cut' ? 'not connected' : state === 'distant' ? 'no link needed' : link ? link.transport : 'connected');
-    text(how.lastChild, link ? `${link.direction}, ${link.addr}` : '');
+    text(how.firstChild, m.self ? nothing : state === 'cut' ? 'not connected' : state === 'distant' ? 'no link needed' : link ? path(link) : 'connected');
+    text(how.children[1], link ? `${link.direction}, ${link.relay ? `the relay is at ${link.addr.split('/p2p')[0]}` : link.addr}` : '');
+    text(how.lastChild, link ? pathNote(link) : '');
   });
+}
+
+/** path says how this node reaches a peer. */
+function path(link) {
+  if (link.relay) return `through the relay ${short(link.relay)}`;
+  return `${link.transport}, direct${link.punched ? ', punched' : ''}`;
+}
+
+/** pathNote has the spare relays of a link, why it is not direct, and what this node relays for the peer. */
+function pathNote(link) {
+  const some = (n, noun) => `${n ? count(n) : 'no'} ${noun}${n > 1 ? 's' : ''}`;
+  return [
+    link.relay && some(link.spare_relays, 'spare relay'), link.punch_error && `hole punching failed: ${link.punch_error}`,
+    link.circuits && `this node relays ${some(link.circuits, 'connection')} for it`,
+  ].filter(Boolean).join('; ');
 }
 
 /** mesh shows the streams and functions of the network and of the group. */
