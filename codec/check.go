@@ -46,6 +46,7 @@ func (*Retarget) frameType() FrameType            { return TypeRetarget }
 func (*Return) frameType() FrameType              { return TypeReturn }
 func (*Announcement) frameType() FrameType        { return TypeAnnouncement }
 func (*Connect) frameType() FrameType             { return TypeConnect }
+func (*Punch) frameType() FrameType               { return TypePunch }
 
 func (*Hello) check() error       { return nil }
 func (*RaftOpen) check() error    { return nil }
@@ -199,6 +200,8 @@ func (m *Announcement) check() error {
 }
 
 func (m *Connect) check() error { return checkText("service", m.Service, MaxServiceBytes) }
+
+func (m *Punch) check() error { return checkAddrs(m.Addrs) }
 
 // checkTexts checks a list of at most count texts with at most size bytes each.
 func checkTexts(what string, list []string, count, size int) error {

@@ -95,7 +95,7 @@ func eachField(visit func(name, key string, optional bool, typ reflect.Type)) {
 
 // messagesHash is a hash of all messages of LatestVersion: of their fields, and of
 // the limits of their frames.
-const messagesHash = "d37607087fd8d85d421b4d5a8d238da603048e44502d8760a3b5f0d2932fa395"
+const messagesHash = "244a92dcda90e3d22a21ddf6ab3865a08d3c552b55872d96a6169aa13e0e82c4"
 
 // A message must not change under one version: nodes of the commit before this one
 // would refuse it.

@@ -55,6 +55,8 @@ const (
 	TypeAnnouncement FrameType = 0x50
 
 	TypeConnect FrameType = 0x60
+
+	TypePunch FrameType = 0x70
 )
 
 // frameTypes has every message's name and the greatest size of its body in bytes.
@@ -104,6 +106,8 @@ var frameTypes = map[FrameType]struct {
 	TypeAnnouncement: {"Announcement", 32 << 10},
 
 	TypeConnect: {"Connect", 1 << 10},
+
+	TypePunch: {"Punch", 8 << 10},
 }
 
 func (t FrameType) String() string {

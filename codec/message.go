@@ -442,3 +442,21 @@ type Connect struct {
 	Group   GroupID `cbor:"1,keyasint"` // zero: the service is offered to the network
 	Service string  `cbor:"2,keyasint"`
 }
+
+// Punch is a step of two nodes that make a direct connection through their routers.
+type Punch struct {
+	Addrs    []string `cbor:"1,keyasint,omitempty"` // of the sender's QUIC sockets
+	Obstacle Obstacle `cbor:"2,keyasint,omitempty"`
+	Dial     bool     `cbor:"3,keyasint,omitempty"` // the receiver sends the handshake
+}
+
+// Obstacle is what a node knows to stand in the way of a direct connection. 0 and unknown values mean nothing.
+type Obstacle uint8
+
+// The obstacles.
+const (
+	ObstacleNoQUIC      Obstacle = iota + 1 // the node has no QUIC socket
+	ObstacleNoUDP                           // no relay answers over UDP
+	ObstaclePortsChange                     // a relay sees the socket at another port
+	ObstacleUnmapped                        // no relay listens on QUIC, so the outer port is a guess
+)

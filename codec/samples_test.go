@@ -75,6 +75,8 @@ func bondSamples() []sample {
 		}},
 		{"Connect", &Connect{Service: "stream/prices"}},
 		{"Connect in a group", &Connect{Group: hashOf(3), Service: "function/quote"}},
+		{"Punch", &Punch{Addrs: []string{"/ip4/192.0.2.7/udp/4001/quic-v1"}, Obstacle: ObstaclePortsChange}},
+		{"Punch that asks for the handshake", &Punch{Dial: true}},
 	}
 }
 
@@ -235,6 +237,7 @@ func largest() map[FrameType]Message {
 			Tags:   repeat(MaxTags, strings.Repeat("t", MaxTagBytes)), Services: repeat(MaxServices, strings.Repeat("s", MaxServiceBytes)),
 		},
 		&Connect{Group: hash, Service: strings.Repeat("s", MaxServiceBytes)},
+		&Punch{Addrs: addrs, Obstacle: 255, Dial: true},
 	}
 	out := map[FrameType]Message{}
 	for _, m := range all {
