@@ -67,6 +67,20 @@ func (c *conn) Start(idle time.Duration, allowed []codec.FrameType, deliver func
 	}()
 }
 
+// superseded reports whether a new stream would take a better path than c.
+func superseded(c Conn) bool {
+	if c, ok := c.(*conn); ok {
+		if s, ok := c.stream.(interface{ Superseded() <-chan struct{} }); ok {
+			select {
+			case <-s.Superseded():
+				return true
+			default:
+			}
+		}
+	}
+	return false
+}
+
 func (c *conn) read(idle time.Duration, allowed []codec.FrameType, deliver func(Frame)) error {
 	r := bufio.NewReaderSize(c.stream, connBuffer)
 	release := func() { <-c.tokens }

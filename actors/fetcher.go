@@ -83,13 +83,13 @@ func (f *fetcher) Receive(m any) {
 			f.begin(m)
 		}
 	case codec.Extend:
-		if m.Lease == f.lease { // otherwise the coordinator learns from the End that the lease has ended
+		if f.changes(m.Lease) {
 			m.Zstd = f.packing.on
 			f.packing.waits(f.sched.Now())
 			f.write(&m)
 		}
 	case codec.Trim:
-		if m.Lease == f.lease {
+		if f.changes(m.Lease) {
 			f.write(&m)
 		}
 	case codec.Cancel:
@@ -113,7 +113,16 @@ func (f *fetcher) Receive(m any) {
 	}
 }
 
+// changes reports whether a change of a lease goes to the peer. Otherwise the coordinator learns from the End that the lease
+// has ended without it. A lease on a superseded stream runs out, so that the next one takes the better path.
+func (f *fetcher) changes(lease uint64) bool { return lease == f.lease && !superseded(f.conn) }
+
 func (f *fetcher) begin(m codec.Fetch) {
+	if superseded(f.conn) {
+		f.conn.Close()
+		f.conn = nil
+		f.gen++
+	}
 	f.lease = m.Lease
 	m.Zstd = f.packing.on
 	f.packing.waits(f.sched.Now())

@@ -3,6 +3,7 @@ package p2p
 import (
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -98,6 +99,14 @@ func (n *Net) Counts() Counts {
 	c := Counts{
 		Blocked: n.blocked.snapshot(), Gossip: n.gossip.tracer.counts(),
 		Bonds: n.bonds.made.Load(), Unbonds: n.bonds.ended.Load(), Refused: n.bonds.refused.snapshot(),
+	}
+	c.Relay = RelayCounts{
+		Bytes: n.relay.bytes.Load(), Circuits: int(n.relay.circuits.Load()), Reservations: len(n.relays.held()), Punches: n.puncher.outcomes.snapshot(),
+	}
+	for _, p := range n.host.Network().Peers() {
+		if conns := n.host.Network().ConnsToPeer(p); len(conns) > 0 && !slices.ContainsFunc(conns, directConn) {
+			c.Relay.Peers++
+		}
 	}
 	n.traffic.mu.Lock()
 	c.In, c.Out = n.traffic.in, n.traffic.out

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pubsub "github.com/libp2p/go-libp2p-pubsub"
@@ -52,7 +53,14 @@ func newGossip(n *Net) (*gossip, error) {
 	params.MaxIHaveLength = maxOffered
 	params.D, params.Dlo, params.Dhi, params.Dscore, params.Dout, params.Dlazy = 4, 3, 6, 3, 1, 3
 	params.GossipFactor = 0.1
-	ps, err := pubsub.NewGossipSub(n.ctx, n.host,
+	var made atomic.Pointer[pubsub.PubSub]
+	topics := func() []string {
+		if ps := made.Load(); ps != nil {
+			return ps.GetTopics()
+		}
+		return nil
+	}
+	ps, err := pubsub.NewGossipSub(n.ctx, &gossipHost{n.host, n, topics},
 		pubsub.WithGossipSubParams(params),
 		pubsub.WithMessageSignaturePolicy(pubsub.StrictSign),
 		pubsub.WithFloodPublish(true),
@@ -68,6 +76,7 @@ func newGossip(n *Net) (*gossip, error) {
 	if err != nil {
 		return nil, err
 	}
+	made.Store(ps)
 	return &gossip{pubsub: ps, filter: f, tracer: tracer}, nil
 }
 

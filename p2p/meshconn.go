@@ -73,7 +73,7 @@ func (m *Mesh) Dial(ctx context.Context, to codec.PeerID, service string) (io.Re
 		leave()
 		return nil, err
 	}
-	c := &dialedConn{Stream: s, head: head, leave: leave}
+	c := &dialedConn{Stream: s, head: head, leave: leave, superseded: m.net.paths.superseded(s.Conn())}
 	if b != nil {
 		c.unbind = context.AfterFunc(b.ctx, func() { _ = s.Reset() })
 	}
@@ -103,7 +103,12 @@ type dialedConn struct {
 	leave  func()
 	unbind func() bool // may be nil
 	over   atomic.Bool
+
+	superseded <-chan struct{} // see paths.superseded
 }
+
+// Superseded returns a channel that is closed when a new connection would take a better path.
+func (c *dialedConn) Superseded() <-chan struct{} { return c.superseded }
 
 func (c *dialedConn) Write(b []byte) (int, error) {
 	if c.head == nil {

@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"math/rand/v2"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 
@@ -33,8 +34,11 @@ func (g *Group) SendRaft(to codec.PeerID, from, id codec.RaftID, m codec.Message
 	return q.push(newOutgoing(from, id, m, droppable))
 }
 
+// drainTime limits the pause in a peer's messages while its stream moves. It is shorter than an election timeout.
+const drainTime = 500 * time.Millisecond
+
 // sender writes the Raft stream to one peer while there is a bond. It opens a new
-// stream when the old one ends or the raft ids change.
+// stream when the old one ends or is superseded, or the raft ids change.
 type sender struct {
 	// set once
 	group *Group
@@ -51,10 +55,20 @@ func (s *sender) run() {
 	waits := dialBackoff()
 	defer s.close()
 	for {
+		var superseded <-chan struct{}
+		if s.out != nil {
+			superseded = s.out.superseded
+		}
+		if isClosed(superseded) {
+			s.drain()
+			continue
+		}
 		o, ok := s.queue.take()
 		if !ok {
 			select {
 			case <-s.queue.wake:
+				continue
+			case <-superseded:
 				continue
 			case <-s.bond.ctx.Done():
 				return
@@ -102,6 +116,17 @@ func (s *sender) open(from, to codec.RaftID) error {
 		s.group.readAnswers(out)
 	})
 	return nil
+}
+
+// drain ends the stream when the peer has read all of it. The next stream would replace it there, and its last messages
+// would be lost.
+func (s *sender) drain() {
+	_ = s.out.CloseWrite()
+	select {
+	case <-s.ended:
+	case <-time.After(drainTime):
+	}
+	s.close()
 }
 
 // close ends the stream. Written bytes still arrive.

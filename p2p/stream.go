@@ -37,6 +37,8 @@ type stream struct {
 	group  *Group
 	bond   *bond
 	unbind func() bool // the end of the bond no longer resets the stream
+
+	superseded <-chan struct{} // see paths.superseded
 }
 
 func newStream(s network.Stream, g *Group, b *bond) *stream {
@@ -45,10 +47,13 @@ func newStream(s network.Stream, g *Group, b *bond) *stream {
 		buffer = 1 << 10
 	}
 	return &stream{
-		Stream: s, r: bufio.NewReaderSize(s, buffer), group: g, bond: b,
+		Stream: s, r: bufio.NewReaderSize(s, buffer), group: g, bond: b, superseded: g.net.paths.superseded(s.Conn()),
 		unbind: context.AfterFunc(b.ctx, func() { _ = s.ResetWithError(codeNotBonded) }),
 	}
 }
+
+// Superseded returns a channel that is closed when a new stream would take a better path.
+func (s *stream) Superseded() <-chan struct{} { return s.superseded }
 
 // Read reads from the stream. If the other side reset it because it has no bond
 // with us, Read ends our bond too, so that the keeper makes a new one.

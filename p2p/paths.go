@@ -1,0 +1,297 @@
+package p2p
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/transport"
+	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+)
+
+// paths keeps the node on the best connection to each peer.
+//
+//   - A router that forgets its table or gets a new address tells nobody, and neither does a relay that hangs. So a node dials
+//     beside the connections to a silent peer, and closes a connection that is silent while another one answers.
+//   - While a peer is reached only through a relay, the node tries for a direct connection: see punch.go.
+//   - libp2p opens new streams on a direct connection if there is one. A relayed connection beside it is superseded. Long
+//     streams then move at a point that suits them, and the connection closes when the last one has left.
+//
+// Bonds outlast all this, because the peer stays connected.
+type paths struct {
+	net *Net
+
+	mu    sync.Mutex
+	conns map[string]*path // by the id of the connection
+
+	tasks map[peer.ID]runningTask // owned by check
+}
+
+// path has the state of a connection. paths.mu guards it.
+type path struct {
+	punched    bool
+	superseded chan struct{} // of a relayed connection; closed when it is superseded
+
+	signs  uint64 // at the last check
+	heard  bool   // the last check has found a sign of life
+	missed int    // checks since the first ping without an answer
+	beside int    // checks for which another connection has answered meanwhile
+}
+
+// A task improves the connections to one peer.
+type task int
+
+const (
+	noTask     task = iota
+	dialBeside      // the peer is silent
+	goDirect        // all connections are relayed
+	leaveRelay      // there are relayed and direct connections
+)
+
+type runningTask struct {
+	task
+	cancel context.CancelFunc
+}
+
+// minBeside is the number of checks for which another connection must answer before a silent one counts as dead. A
+// peer that was only suspended answers on both within that time. Four round trips add to it.
+const minBeside = 2
+
+func newPaths(n *Net) *paths {
+	return &paths{net: n, conns: map[string]*path{}, tasks: map[peer.ID]runningTask{}}
+}
+
+// of returns the state of a connection. ps.mu is held.
+func (ps *paths) of(c network.Conn) *path {
+	x := ps.conns[c.ID()]
+	if x == nil {
+		x = &path{}
+		if !c.IsClosed() {
+			ps.conns[c.ID()] = x
+		}
+	}
+	return x
+}
+
+func (ps *paths) connected(c network.Conn) {
+	punched := ps.net.puncher.expects(c)
+	if a := adoptedAs(c); a != nil {
+		punched = a.punched
+	}
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	ps.of(c).punched = punched
+}
+
+func (ps *paths) disconnected(c network.Conn) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	delete(ps.conns, c.ID())
+}
+
+// punched reports whether a connection was made by hole punching.
+func (ps *paths) punched(c network.Conn) bool {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return ps.of(c).punched
+}
+
+// superseded returns a channel that is closed when the streams of a connection should move to a better one. It is nil for a
+// direct connection.
+func (ps *paths) superseded(c network.Conn) <-chan struct{} {
+	if directConn(c) {
+		return nil
+	}
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	x := ps.of(c)
+	if x.superseded == nil || isClosed(x.superseded) && !slices.ContainsFunc(ps.net.host.Network().ConnsToPeer(c.RemotePeer()), directConn) {
+		x.superseded = make(chan struct{})
+	}
+	return x.superseded
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// check closes dead connections, and starts and ends the tasks. watchPeers calls it at each check.
+func (ps *paths) check() {
+	n := ps.net
+	byPeer := map[peer.ID][]network.Conn{}
+	for _, c := range n.host.Network().Conns() {
+		if p := c.RemotePeer(); !manet.IsIPLoopback(c.RemoteMultiaddr()) && n.speaks(p, protoPunch) { // an older node sends no beats
+			byPeer[p] = append(byPeer[p], c)
+		}
+	}
+	for p, running := range ps.tasks {
+		if running.task != ps.taskFor(p, byPeer[p]) {
+			running.cancel()
+			delete(ps.tasks, p)
+		}
+	}
+	for p, conns := range byPeer {
+		ps.closeDead(p, conns)
+		if t := ps.taskFor(p, conns); t != noTask && ps.tasks[p].task == noTask {
+			ctx, cancel := context.WithCancel(n.ctx)
+			ps.tasks[p] = runningTask{t, cancel}
+			run := map[task]func(context.Context, peer.ID){dialBeside: ps.dialBeside, goDirect: n.puncher.goDirect, leaveRelay: ps.leaveRelay}[t]
+			n.wg.Go(func() { run(ctx, p) })
+		}
+	}
+}
+
+func (ps *paths) taskFor(p peer.ID, conns []network.Conn) task {
+	switch {
+	case len(conns) == 0:
+		return noTask
+	case ps.net.liveness.silent(p):
+		return dialBeside
+	case !slices.ContainsFunc(conns, directConn):
+		return goDirect
+	case slices.ContainsFunc(conns, relayedConn):
+		return leaveRelay
+	}
+	return noTask
+}
+
+// closeDead closes the connections to a peer that are silent while another one answers. libp2p would go on using the
+// one with most streams.
+func (ps *paths) closeDead(p peer.ID, conns []network.Conn) {
+	n := ps.net
+	trips := int(4 * n.liveness.roundTrip(p) / checkEvery)
+	pinged := len(conns) > 1 || n.liveness.awaited(p)
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	answers := false
+	for _, c := range conns {
+		x, signs := ps.of(c), signsOf(c)
+		if x.heard, x.signs = signs > x.signs, signs; x.heard {
+			x.missed, x.beside = 0, 0
+		} else if pinged {
+			x.missed++
+		}
+		answers = answers || x.missed <= 1+trips
+	}
+	if len(conns) == 1 {
+		return
+	}
+	for _, c := range conns {
+		x := ps.of(c)
+		if x.heard {
+			continue
+		}
+		n.pingOnce(c)
+		if x.beside++; !answers {
+			x.beside = 0
+		}
+		if x.missed > maxMissed+trips && x.beside > minBeside+trips {
+			n.log.Info("a connection is dead, and another one takes its place", "peer", p.String(), "addr", c.RemoteMultiaddr().String())
+			n.wg.Go(func() { _ = c.Close() })
+		}
+	}
+}
+
+var errAnswersAgain = errors.New("the peer answers again")
+
+// dialBeside dials a silent peer where this node has dialled it before, and through relays, until ctx ends.
+func (ps *paths) dialBeside(ctx context.Context, p peer.ID) {
+	n := ps.net
+	silent := n.host.Network().ConnsToPeer(p)
+	signs := func() (sum uint64) {
+		for _, c := range silent {
+			sum += signsOf(c)
+		}
+		return sum
+	}
+	before := signs()
+	take := func(c transport.CapableConn) error {
+		if sleep(n.ctx, checkEvery/4); signs() > before { // it was suspended
+			return errors.Join(errAnswersAgain, c.Close())
+		}
+		return n.adoptDialled(c)
+	}
+	for waits := (backoff{first: relayDelay, most: 2 * time.Second}); sleep(ctx, time.Millisecond); sleep(ctx, waits.wait()) {
+		conns := n.host.Network().ConnsToPeer(p)
+		if n.liveness.busy() && n.nodes.count() > crowd || !n.isKnown(p) && !slices.ContainsFunc(conns, carriesMesh) {
+			continue
+		}
+		var dials []dial
+		for _, c := range conns {
+			if directConn(c) && directionOf(c) == network.DirOutbound && !ps.punched(c) {
+				dials = n.addrDials(p, []ma.Multiaddr{c.RemoteMultiaddr()}, take)
+			}
+		}
+		routes := slices.DeleteFunc(n.guessRoutes(p, n.routesTo(p, nil)), func(r route) bool { return n.liveness.silent(r.relay) })
+		dials = append(dials, n.circuitDials(p, routes, take)...)
+		attempt, cancel := context.WithTimeout(ctx, circuitTime+20*n.liveness.roundTrip(p))
+		err := firstOf(attempt, 3*relayDelay, dials)
+		if cancel(); err == nil {
+			sleep(ctx, dialTimeout) // the next check ends ctx
+		}
+	}
+}
+
+// leaveRelay supersedes the relayed connections to a peer, and closes each when it is unused. It goes on until ctx ends.
+func (ps *paths) leaveRelay(ctx context.Context, p peer.ID) {
+	n := ps.net
+	unused := map[network.Conn]bool{} // at the last check; the peer may have opened a stream just then
+	for verified := false; ; {
+		conns := n.host.Network().ConnsToPeer(p)
+		if i := slices.IndexFunc(conns, directConn); i >= 0 {
+			verified = verified || !slices.ContainsFunc(n.openGroups(), func(g *Group) bool { return !g.leadsToBond(conns[i]) })
+			for _, c := range slices.DeleteFunc(conns, func(c network.Conn) bool { return directConn(c) || !verified }) {
+				ps.supersede(c)
+				idle := !slices.ContainsFunc(c.GetStreams(), pinsConn)
+				if idle && unused[c] {
+					n.log.Debug("a relayed connection is no longer needed", "peer", p.String(), "addr", c.RemoteMultiaddr().String())
+					_ = c.Close()
+				}
+				unused[c] = idle
+			}
+		}
+		if !sleep(ctx, checkEvery) {
+			return
+		}
+	}
+}
+
+func (ps *paths) supersede(c network.Conn) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if x := ps.of(c); x.superseded == nil {
+		x.superseded = make(chan struct{})
+		close(x.superseded)
+	} else if !isClosed(x.superseded) {
+		close(x.superseded)
+	}
+}
+
+// pinsConn reports whether a stream would lose something with its connection. Gossip moves by itself.
+func pinsConn(s network.Stream) bool {
+	id := s.Protocol()
+	return !strings.HasPrefix(string(id), "/meshsub/") && id != identify.ID && id != identify.IDPush
+}
+
+// leadsToBond reports whether a connection leads to the process with which the group has its bond, if it has one. The copy of
+// a member must not push out the original by having the better path.
+func (g *Group) leadsToBond(c network.Conn) bool {
+	b := g.bond(c.RemotePeer())
+	if b == nil {
+		return true
+	}
+	who, err := g.askWho(g.ctx, c)
+	return err == nil && who == b.theirs.process()
+}

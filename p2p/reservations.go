@@ -1,0 +1,265 @@
+package p2p
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+)
+
+const (
+	maxRelays    = 3               // at which a node keeps a reservation
+	reserveTime  = 5 * time.Second // for one attempt
+	reserveEvery = time.Minute     // in case the relay has lost the reservation
+	searchEvery  = 5 * time.Second // between two searches for relays that are no members
+	maxVouched   = 16              // such relays that a node remembers
+)
+
+// reservations keeps this node reachable through relays.
+//
+// Nobody has to find out who is reachable: a peer that this node has dialled is. So each node reserves at the best of these
+// peers. A reservation costs nothing until it is used. The node names its relays in its addresses only if it is hidden.
+type reservations struct {
+	net     *Net
+	relayed atomic.Bool // this node has had a relayed connection
+
+	mu      sync.Mutex
+	all     map[string]*reservation  // by the id of the connection, for each candidate
+	vouched map[peer.ID]ma.Multiaddr // relays that known peers name, and that are not known themselves
+
+	searched time.Time // owned by keep
+}
+
+// A reservation belongs to a connection: a relay forgets it when the last connection closes.
+type reservation struct {
+	conn    network.Conn
+	held    bool
+	refused bool // the last attempt has failed
+	next    time.Time
+	waits   backoff
+}
+
+func newReservations(n *Net) *reservations {
+	return &reservations{net: n, all: map[string]*reservation{}, vouched: map[peer.ID]ma.Multiaddr{}}
+}
+
+// trusts reports whether a peer may be a relay of this node.
+func (r *reservations) trusts(p peer.ID) bool {
+	r.mu.Lock()
+	_, vouched := r.vouched[p]
+	r.mu.Unlock()
+	return vouched || r.net.isKnown(p)
+}
+
+// vouch records a relay that a known peer names.
+func (r *reservations) vouch(relay peer.ID, at ma.Multiaddr) {
+	if r.net.isKnown(relay) {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if _, ok := r.vouched[relay]; !ok && len(r.vouched) >= maxVouched {
+		maps.DeleteFunc(r.vouched, func(p peer.ID, _ ma.Multiaddr) bool { return !r.net.connected(p) })
+	}
+	if _, ok := r.vouched[relay]; ok || len(r.vouched) < maxVouched {
+		r.vouched[relay] = at
+	}
+}
+
+// usable reports whether a connection leads directly to a relay that answers. Nodes on one machine need no relay.
+func (r *reservations) usable(c network.Conn) bool {
+	p := c.RemotePeer()
+	return directConn(c) && !manet.IsIPLoopback(c.RemoteMultiaddr()) && r.net.speaks(p, protoHop) && !r.net.liveness.silent(p) && r.trusts(p)
+}
+
+// reaches reports whether this node can open a circuit at a relay without a dial.
+func (r *reservations) reaches(relay peer.ID) bool {
+	return slices.ContainsFunc(r.net.host.Network().ConnsToPeer(relay), r.usable)
+}
+
+// candidates returns the newest usable connection to each peer that this node has dialled, best first. Among equal peers
+// each node has its own order, which spreads the load. A punched connection does not show that others can dial the peer.
+func (r *reservations) candidates() []network.Conn {
+	newest := map[peer.ID]network.Conn{}
+	for _, c := range r.net.host.Network().Conns() {
+		other := newest[c.RemotePeer()]
+		if directionOf(c) == network.DirOutbound && r.usable(c) && !r.net.paths.punched(c) && (other == nil || c.Stat().Opened.After(other.Stat().Opened)) {
+			newest[c.RemotePeer()] = c
+		}
+	}
+	order := map[network.Conn][]byte{}
+	for p, c := range newest {
+		sum := sha256.Sum256([]byte(r.net.id + p))
+		sum[0] = r.rank(c)
+		order[c] = sum[:]
+	}
+	return slices.SortedFunc(maps.Values(newest), func(a, b network.Conn) int { return bytes.Compare(order[a], order[b]) })
+}
+
+// rank is 0 for the best relays: those that have a public address and need no relay themselves.
+func (r *reservations) rank(c network.Conn) (rank byte) {
+	if manet.IsPrivateAddr(c.RemoteMultiaddr()) {
+		rank += 2
+	}
+	if r.net.namesRelay(c.RemotePeer()) {
+		rank++
+	}
+	return rank
+}
+
+// run keeps the reservations until the node closes.
+func (r *reservations) run() {
+	for now := range ticks(r.net.ctx, checkEvery) {
+		r.keep(now)
+	}
+}
+
+// keep makes and renews reservations. A relay that refuses is asked again after a backoff,
+// and the next one takes its place.
+func (r *reservations) keep(now time.Time) {
+	candidates := r.candidates()
+	r.mu.Lock()
+	last, wanted := r.all, 0
+	r.all = map[string]*reservation{}
+	for _, c := range candidates {
+		if wanted == maxRelays {
+			break
+		}
+		x := cmp.Or(last[c.ID()], &reservation{conn: c, waits: backoff{first: checkEvery / 2, most: reserveEvery / 4}})
+		delete(last, c.ID())
+		if r.all[c.ID()] = x; !x.refused {
+			wanted++
+		}
+		if now.After(x.next) {
+			x.next = now.Add(2 * reserveTime)
+			r.net.wg.Go(func() { r.reserve(x) })
+		}
+	}
+	r.mu.Unlock()
+	for _, x := range last {
+		r.net.host.ConnManager().Unprotect(x.conn.RemotePeer(), x.conn.ID())
+	}
+	if wanted < maxRelays && now.Sub(r.searched) > searchEvery {
+		r.searched = now
+		r.net.wg.Go(r.search)
+	}
+}
+
+func (r *reservations) reserve(x *reservation) {
+	n, p := r.net, x.conn.RemotePeer()
+	ctx, cancel := context.WithTimeout(network.WithNoDial(n.ctx, "reserve"), reserveTime)
+	defer cancel()
+	_, err := client.Reserve(ctx, n.host, peer.AddrInfo{ID: p})
+	r.mu.Lock()
+	news := x.held != (err == nil)
+	x.held, x.refused = err == nil, err != nil
+	if x.held {
+		x.waits.reset()
+		x.next = time.Now().Add(jitter(reserveEvery))
+	} else {
+		x.next = time.Now().Add(x.waits.wait())
+	}
+	if x.held && r.all[x.conn.ID()] == x {
+		n.host.ConnManager().Protect(p, x.conn.ID())
+	}
+	r.mu.Unlock()
+	if err != nil {
+		n.log.Debug("no reservation at a relay", "peer", p.String(), "err", err)
+	}
+	if news && r.hidden() {
+		n.announcer.announceNow()
+	}
+}
+
+// search connects to the relays that known peers name. No keeper dials those that are no members.
+func (r *reservations) search() {
+	n := r.net
+	for _, g := range n.openGroups() {
+		for p, addrs := range g.relayedAddrs() {
+			n.routesTo(p, addrs) // it vouches for the relays
+		}
+	}
+	r.mu.Lock()
+	vouched := maps.Clone(r.vouched)
+	r.mu.Unlock()
+	ctx, cancel := context.WithTimeout(n.ctx, searchEvery)
+	defer cancel()
+	var all sync.WaitGroup
+	for relay, at := range vouched {
+		all.Go(func() { _ = n.connectRelay(ctx, relay, at) }) // the next search tries again
+	}
+	all.Wait()
+}
+
+// relayedAddrs returns the addresses of each known peer that names a relay.
+func (g *Group) relayedAddrs() map[peer.ID][]ma.Multiaddr {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	out := map[peer.ID][]ma.Multiaddr{}
+	for p, l := range g.links {
+		if l.known() && slices.ContainsFunc(l.addrs, isRelayed) {
+			out[p] = l.addrs
+		}
+	}
+	return out
+}
+
+// held returns the connections to the relays at which this node has a reservation.
+func (r *reservations) held() (out []network.Conn) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, x := range r.all {
+		if x.held {
+			out = append(out, x.conn)
+		}
+	}
+	return out
+}
+
+// hidden reports whether others may be unable to dial this node. A NAT shows in the address at which a relay sees the node. A
+// firewall or a proxy does not show. The node assumes one if no peer has dialled it, and it has needed a relay or a WebSocket.
+func (r *reservations) hidden() bool {
+	held := r.held()
+	if len(held) == 0 {
+		return false
+	}
+	reports, listening := r.net.reports.all(), r.net.host.Addrs()
+	for _, c := range held {
+		seen := reports[c.RemotePeer()].observed
+		if seen.IsValid() && !slices.ContainsFunc(listening, func(a ma.Multiaddr) bool { ip, _ := addrIP(a); return ip == seen }) {
+			return true
+		}
+	}
+	for _, report := range reports {
+		if report.reached != nil {
+			return false
+		}
+	}
+	return r.relayed.Load() || slices.ContainsFunc(held, func(c network.Conn) bool { return overWebSocket(c.RemoteMultiaddr()) })
+}
+
+// addrs returns the addresses at which relays lead to this node, best first. There are none unless the node is hidden.
+func (r *reservations) addrs() (out []ma.Multiaddr) {
+	if !r.hidden() {
+		return nil
+	}
+	held := r.held()
+	slices.SortFunc(held, func(a, b network.Conn) int {
+		return cmp.Or(cmp.Compare(r.rank(a), r.rank(b)), cmp.Compare(a.RemotePeer(), b.RemotePeer()))
+	})
+	for _, c := range held {
+		out = append(out, throughRelay(c.RemotePeer(), c.RemoteMultiaddr()))
+	}
+	return out
+}
