@@ -146,7 +146,7 @@ func testPaths(t *testing.T, b *webtest.Browser) {
 	shoot(p, "paths")
 	for row, says := range []string{
 		"tcp, direct.*this node relays 1 connection for it", "tcp, direct",
-		"through the relay .*hRa7Q.*the relay is at /ip4/192.0.2.1/tcp/4001no spare relay; hole punching failed: no answer", "quic-v1, direct, punched",
+		"through the relay .*hRa7Q.*relay at /ip4/192.0.2.1/tcp/4001no spare relay; hole punching failed: no answer", "quic-v1, direct, punched",
 	} {
 		require.Regexp(t, says, p.Text(fmt.Sprintf("#members tr:nth-child(%d) .how", row+1)))
 	}

@@ -80,7 +80,7 @@ export function members(tbody, all, links) {
     const state = m.self ? 'self' : here ? 'connected' : m.distant ? 'distant' : 'cut';
     attr(how.firstChild, 'data-state', state);
     text(how.firstChild, m.self ? nothing : state === 'cut' ? 'not connected' : state === 'distant' ? 'no link needed' : link ? path(link) : 'connected');
-    text(how.children[1], link ? `${link.direction}, ${link.relay ? `the relay is at ${link.addr.split('/p2p')[0]}` : link.addr}` : '');
+    text(how.children[1], link ? `${link.direction}, ${link.relay ? `relay at ${link.addr.split('/p2p')[0]}` : link.addr}` : '');
     text(how.lastChild, link ? pathNote(link) : '');
   });
 }
