@@ -45,19 +45,20 @@ func (n *Net) connect(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) erro
 	}()
 	var directErr, relayErr error
 	guessAt := time.Now().Add(guessDelay)
-	for waits := (backoff{first: relayDelay, most: time.Second}); directErr == nil; {
+	waits := backoff{first: relayDelay, most: time.Second}
+	for wait := n.headStart(p, addrs); directErr == nil; wait = waits.wait() {
 		select {
 		case directErr = <-direct:
 			if directErr == nil || n.connected(p) {
 				return nil
 			}
-		case <-time.After(waits.wait()):
+		case <-time.After(wait):
 		}
 		if slices.ContainsFunc(n.host.Network().ConnsToPeer(p), relayedConn) {
 			return nil
 		}
 		routes := n.routesTo(p, addrs)
-		if directErr != nil || time.Now().After(guessAt) || n.relays.hidden() {
+		if directErr != nil || time.Now().After(guessAt) || n.relays.behindNAT() {
 			routes, guessAt = n.guessRoutes(p, routes), time.Now().Add(dialTimeout)
 		}
 		if len(routes) > 0 && ctx.Err() == nil && !n.connected(p) {
@@ -70,6 +71,15 @@ func (n *Net) connect(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) erro
 		relayErr = &routeError{err: errRelaysOff}
 	}
 	return &connectError{p, directErr, relayErr}
+}
+
+// headStart returns how long the direct addresses of a peer are dialled alone. If it names a relay, they mostly work only in
+// its local network, where a handshake is faster than two round trips to the relay.
+func (n *Net) headStart(p peer.ID, addrs []ma.Multiaddr) time.Duration {
+	if routes := n.routesTo(p, addrs); len(routes) > 0 && n.relays.reaches(routes[0].relay) {
+		return time.Millisecond + 2*n.liveness.roundTrip(routes[0].relay)
+	}
+	return relayDelay
 }
 
 // dialDirect makes a direct connection if there is no connection. It clears libp2p's own backoff, which

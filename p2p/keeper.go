@@ -55,7 +55,7 @@ func (g *Group) keep(l *link) {
 			g.pause(jitter(forgetStranger), changed, l.poke)
 		case rest > 0:
 			g.pause(rest, changed, nil)
-		case polite && !bootstrap && g.net.id > l.peer:
+		case polite && !bootstrap && g.dialsSecond(l.peer, member):
 			polite = false
 			g.pause(dialDelay+rand.N(dialDelay), changed, nil)
 		case stranger:
@@ -68,6 +68,15 @@ func (g *Group) keep(l *link) {
 			}
 		}
 	}
+}
+
+// dialsSecond reports whether this node waits for dialDelay before it dials a peer. Behind NAT, a node that joins dials first:
+// a member learns its relays only later, and the catch-up should begin with all members.
+func (g *Group) dialsSecond(p peer.ID, member bool) bool {
+	if joins := g.cfg.Role() == 0; joins == member && g.net.relays.behindNAT() {
+		return !joins
+	}
+	return g.net.id > p
 }
 
 // pause waits for d (0: for ever). A change of the bond, a poke or the end of the

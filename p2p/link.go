@@ -184,6 +184,7 @@ func (g *Group) establish(p peer.ID, nonce codec.Hash, proof codec.Proof, key co
 	g.keepLocked(l)
 	g.mu.Unlock()
 	g.net.log.Debug("bonded", "group", g.cfg.Name, "peer", b.name, "log_id", log.Short())
+	g.net.relays.consider(p)
 	// The host removes a connection from its list before it calls Disconnected.
 	// So either this check fails, or Disconnected finds the bond.
 	if !g.net.connected(p) {

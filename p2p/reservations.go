@@ -33,6 +33,8 @@ const (
 type reservations struct {
 	net     *Net
 	relayed atomic.Bool // this node has had a relayed connection
+	nat     atomic.Bool // see behindNAT
+	wake    chan struct{}
 
 	mu      sync.Mutex
 	all     map[string]*reservation  // by the id of the connection, for each candidate
@@ -51,7 +53,7 @@ type reservation struct {
 }
 
 func newReservations(n *Net) *reservations {
-	return &reservations{net: n, all: map[string]*reservation{}, vouched: map[peer.ID]ma.Multiaddr{}}
+	return &reservations{net: n, wake: make(chan struct{}, 1), all: map[string]*reservation{}, vouched: map[peer.ID]ma.Multiaddr{}}
 }
 
 // trusts reports whether a peer may be a relay of this node.
@@ -120,15 +122,33 @@ func (r *reservations) rank(c network.Conn) (rank byte) {
 
 // run keeps the reservations until the node closes.
 func (r *reservations) run() {
-	for now := range ticks(r.net.ctx, checkEvery) {
-		r.keep(now)
+	for tick := time.Tick(checkEvery); ; r.keep(time.Now()) {
+		select {
+		case <-tick:
+		case <-r.wake:
+		case <-r.net.ctx.Done():
+			return
+		}
 	}
+}
+
+// consider asks a peer for a reservation at once if it is a candidate, because it has identified itself or made a bond.
+func (r *reservations) consider(p peer.ID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, x := range r.all {
+		if x.conn.RemotePeer() == p && x.refused {
+			x.next = time.Time{}
+		}
+	}
+	kick(r.wake)
 }
 
 // keep makes and renews reservations. A relay that refuses is asked again after a backoff,
 // and the next one takes its place.
 func (r *reservations) keep(now time.Time) {
 	candidates := r.candidates()
+	r.nat.Store(r.findNAT(candidates[:min(len(candidates), maxRelays)]))
 	r.mu.Lock()
 	last, wanted := r.all, 0
 	r.all = map[string]*reservation{}
@@ -227,34 +247,46 @@ func (r *reservations) held() (out []network.Conn) {
 	return out
 }
 
-// hidden reports whether others may be unable to dial this node. A NAT shows in the address at which a relay sees the node. A
-// firewall or a proxy does not show. The node assumes one if no peer has dialled it, and it has needed a relay or a WebSocket.
-func (r *reservations) hidden() bool {
-	held := r.held()
-	if len(held) == 0 {
-		return false
+// behindNAT reports whether a relay sees this node at an address at which it neither listens nor is dialled.
+func (r *reservations) behindNAT() bool { return r.nat.Load() }
+
+// findNAT determines behindNAT. A dial over QUIC proves nothing, because it may have been a punch by accident.
+func (r *reservations) findNAT(relays []network.Conn) bool {
+	if len(relays) == 0 {
+		return r.behindNAT()
 	}
-	reports, listening := r.net.reports.all(), r.net.host.Addrs()
-	for _, c := range held {
-		seen := reports[c.RemotePeer()].observed
-		if seen.IsValid() && !slices.ContainsFunc(listening, func(a ma.Multiaddr) bool { ip, _ := addrIP(a); return ip == seen }) {
-			return true
+	reports, open := r.net.reports.all(), r.net.host.Addrs()
+	for _, report := range reports {
+		if report.reached != nil && !report.own && !isQUIC(report.reached) {
+			open = append(open, report.reached)
 		}
 	}
-	for _, report := range reports {
+	return slices.ContainsFunc(relays, func(c network.Conn) bool {
+		seen := reports[c.RemotePeer()].observed
+		return seen.IsValid() && !slices.ContainsFunc(open, func(a ma.Multiaddr) bool { ip, _ := addrIP(a); return ip == seen })
+	})
+}
+
+// hidden reports whether others may be unable to dial this node. A firewall or a proxy does not show as a NAT does. The node
+// assumes one if no peer has dialled it, and it has needed a relay or a WebSocket.
+func (r *reservations) hidden() bool {
+	if r.behindNAT() {
+		return true
+	}
+	for _, report := range r.net.reports.all() {
 		if report.reached != nil {
 			return false
 		}
 	}
-	return r.relayed.Load() || slices.ContainsFunc(held, func(c network.Conn) bool { return overWebSocket(c.RemoteMultiaddr()) })
+	return r.relayed.Load() || slices.ContainsFunc(r.held(), func(c network.Conn) bool { return overWebSocket(c.RemoteMultiaddr()) })
 }
 
 // addrs returns the addresses at which relays lead to this node, best first. There are none unless the node is hidden.
 func (r *reservations) addrs() (out []ma.Multiaddr) {
-	if !r.hidden() {
+	held := r.held()
+	if len(held) == 0 || !r.hidden() {
 		return nil
 	}
-	held := r.held()
 	slices.SortFunc(held, func(a, b network.Conn) int {
 		return cmp.Or(cmp.Compare(r.rank(a), r.rank(b)), cmp.Compare(a.RemotePeer(), b.RemotePeer()))
 	})
