@@ -216,7 +216,7 @@ func (g *Group) rejoin(ctx context.Context) (bool, error) {
 // restricted group admits it.
 func (g *Group) mayReturn(ctx context.Context, id codec.RaftID, left bool) (bool, error) {
 	_, config := g.member.Ledger.RaftApplied()
-	if len(g.node.dial) == 0 && (left || len(config.Members) == 0) {
+	if len(g.node.dial) == 0 && g.node.cfg.DHT == nil && (left || len(config.Members) == 0) {
 		return false, nil // nobody has told it to join again
 	}
 	if left && !config.Restricted {

@@ -56,6 +56,7 @@ func (g *Group) statusAndProblems() (Status, alerts.Seen) {
 	s := g.actors.Status()
 	s.Network, s.Group, s.Machine = g.node.cfg.Network, g.cfg.Name, g.machines.String()
 	s.Reach, s.Unreachable = g.node.net.OwnAddrs(), g.unreachable()
+	s.DHT = g.net.DHT()
 	s.Addrs = p2p.PeerAddrs(s.Reach, g.node.id)
 	if err := g.Err(); err != nil {
 		s.Error = err.Error()
@@ -106,6 +107,9 @@ func (g *Group) whyNoBond(s Status) string {
 	if len(strangers) > 0 {
 		return slices.Min(strangers)
 	}
+	if s.DHT != nil && len(g.node.dial) == 0 {
+		return whyNotFound(s.DHT, g.net.Searched())
+	}
 	if len(g.node.dial) == 0 && s.Log.IsZero() {
 		return "no peer is configured: name one (Peers, --join), or found the group (Found, --found)"
 	}
@@ -115,6 +119,19 @@ func (g *Group) whyNoBond(s Status) string {
 		}
 	}
 	return "no peer of the group answers yet"
+}
+
+// whyNotFound says why the DHT has led to no member.
+func whyNotFound(dht *status.DHT, searched bool) string {
+	switch {
+	case dht.Error != "":
+		return dht.Error
+	case !searched:
+		return "looking for the group in the DHT"
+	case dht.Found > 0:
+		return "no node that the DHT names for the group answers"
+	}
+	return "the DHT names no member: one with the same key, network and group must use this DHT, at an address that others can dial"
 }
 
 // Syncs returns the running sync session, if there is one, and then the last 16 that

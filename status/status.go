@@ -72,6 +72,8 @@ type Status struct {
 
 	Backups *Backups `json:"backups,omitempty"` // nil: this node writes no backups by itself
 
+	DHT *DHT `json:"dht,omitempty"` // nil: this node uses no DHT
+
 	NoQuorum *NoQuorum `json:"no_quorum,omitempty"` // nil: a majority of the voters is reachable
 	// Unsettled is why no other member should be stopped yet, on a node that has joined. It stays empty
 	// once the group had its voters, and all of them were there.
