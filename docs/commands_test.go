@@ -21,6 +21,9 @@ var norun = map[string]map[string]string{
 	"README.md": {
 		"./testnet/quickstart.sh": "minutes; .ci/run has a small one, and go test is what runs this",
 	},
+	"docs/dht.md": {
+		"logmesh run --data node1": "it needs a DHT: internal/ops/cli/testdata/dht.txtar has one",
+	},
 	"docs/operating.md": {
 		"logmesh run --http-host": "it needs a proxy: the tests of internal/ops/api and internal/ops/web have one",
 	},

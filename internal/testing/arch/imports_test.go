@@ -32,6 +32,7 @@ var layers = []layer{
 	{"machine", []string{"codec", "internal/engine/state", "internal/engine/value"}},
 	{"machine/...", []string{"codec", "internal/engine/state", "machine"}},
 	{"internal/testing/golden", nil},
+	{"internal/testing/dhttest", nil},
 	{"internal/engine/memory", nil},
 	{"internal/engine/pipe", nil},
 	{"mesh", []string{"codec", "status", "internal/engine/value"}},
@@ -49,6 +50,7 @@ var layers = []layer{
 	{"p2p", []string{"codec", "status", "mesh", "internal/engine/errno", "internal/engine/openfiles", "internal/engine/pipe", "internal/engine/text"}},
 	{"p2p/p2ptest", []string{"codec", "p2p"}},
 	{"p2p/p2ptest/plain", []string{"codec", "p2p/p2ptest"}},
+	{"dht", []string{"p2p"}},
 	{"internal/ops/metrics", []string{"codec", "status", "internal/engine/catchup", "internal/engine/ledger", "actors", "p2p"}},
 	{"internal/ops/addrs", []string{"codec", "status"}},
 	{"internal/ops/alerts", []string{"codec", "status", "p2p", "internal/ops/addrs"}},
@@ -102,6 +104,9 @@ var testsMay = []string{"codec", "status", "machine/...", "mesh/...", "collectio
 // clientTestsMay has the packages with which the tests of the client serve the API.
 var clientTestsMay = []string{".", "internal/ops/api"}
 
+// dhtTestsMay has the packages with which the tests of dht run nodes and a DHT.
+var dhtTestsMay = []string{".", "internal/testing/dhttest"}
+
 func within(dir string, patterns ...string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool {
 		below, tree := strings.CutSuffix(p, "/...")
@@ -128,6 +133,9 @@ func importDirection(s source) []string {
 		if within(dir, layers[i].may...) || s.isTest() && within(dir, append(testsMay, s.dir()+"/...")...) {
 			continue
 		}
+		if s.isTest() && s.dir() == "dht" && within(dir, dhtTestsMay...) {
+			continue
+		}
 		if s.isTest() && s.dir() == "client" && within(dir, clientTestsMay...) {
 			continue
 		}
@@ -151,9 +159,13 @@ type room struct {
 	also []string // other directories that may use the library
 }
 
+// dhtDirs speak the protocol of libp2p's DHT.
+var dhtDirs = []string{"dht", "internal/testing/dhttest"}
+
 var rooms = []room{
-	{library: "github.com/libp2p/", dir: "p2p", instead: "use what package p2p offers; addresses and peer ids are strings elsewhere"},
-	{library: "github.com/multiformats/", dir: "p2p", instead: "let package p2p parse addresses; they are strings elsewhere"},
+	{library: "github.com/libp2p/go-libp2p-kad-dht", dir: "dht", also: dhtDirs, instead: "set Config.DHT; tests get a DHT from package dhttest"},
+	{library: "github.com/libp2p/", dir: "p2p", also: dhtDirs, instead: "use what package p2p offers; addresses and peer ids are strings elsewhere"},
+	{library: "github.com/multiformats/", dir: "p2p", also: dhtDirs, instead: "let package p2p parse addresses; they are strings elsewhere"},
 	{library: "github.com/chromedp/", dir: "internal/ops/web/webtest", instead: "drive the browser by package webtest"},
 	{library: "github.com/asynkron/protoactor-go", dir: "actors", instead: "send through what package actors offers"},
 	{library: "go.etcd.io/raft/", dir: "internal/engine/consensus", instead: "use codec's entries, cursors and hard state, and bytes for messages"},
