@@ -1,14 +1,17 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/dht"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/text"
 	"github.com/logmesh/logmesh/internal/ops/config"
@@ -43,6 +46,45 @@ func checkPeer(s string) error {
 		}
 	}
 	return nil
+}
+
+// checkDHT checks a value of --dht.
+func checkDHT(s string) error {
+	if logmesh.IsTicket(s) {
+		return hinted(errors.New("it is a ticket"), "give a ticket with --join")
+	}
+	if _, err := dht.New(dht.Config{Entries: []string{s}}); err != nil {
+		return hinted(err, "give the multiaddr of a node of the DHT, as in /dns4/dht.example.org/tcp/4001 or /dnsaddr/dht.example.org")
+	}
+	return nil
+}
+
+// planDHT gives the node the DHT of --dht.
+func (p *plan) planDHT() error {
+	if len(p.flags.dht) == 0 {
+		return nil
+	}
+	client, err := dht.New(dht.Config{Entries: p.flags.dht})
+	if err != nil {
+		return usagef("--dht: %v", err)
+	}
+	p.node.DHT = client
+	return nil
+}
+
+// newKeyDHT is the DHT of a start that has made the group key. The first search could find nobody, so the founding
+// does not wait for one.
+type newKeyDHT struct {
+	logmesh.DHT
+	searched atomic.Bool
+}
+
+// Find implements logmesh.DHT.
+func (d *newKeyDHT) Find(ctx context.Context, secret []byte) ([]string, error) {
+	if !d.searched.Swap(true) {
+		return nil, nil
+	}
+	return d.DHT.Find(ctx, secret)
 }
 
 // isSecretTicket reports whether s is a ticket with the group key or an invitation.

@@ -55,7 +55,7 @@ func (a *app) plan(f runFlags) (p plan, err error) {
 	t := a.table()
 	p.httpAny = t.Lookup("http").Origin.Source == config.FromDefault
 	p.node.Data, err = a.dataPath()
-	err = errors.Join(guardErr, err, p.peers(), p.group.Role.UnmarshalText([]byte(f.role)))
+	err = errors.Join(guardErr, err, p.peers(), p.planDHT(), p.group.Role.UnmarshalText([]byte(f.role)))
 	if p.group.Voters != 0 && !p.group.Found {
 		err = errors.Join(err, usagef("%v is for --found: a group's founding decides it", t.Lookup("voters").Origin))
 	}

@@ -49,7 +49,7 @@ type runFlags struct {
 	network, group, groupKey, role, http string
 	logFormat                            string
 	logLevels                            logging.Levels
-	join                                 []string
+	join, dht                            []string
 	joinFile                             string
 	pprof                                bool
 	httpToken, httpCert, httpKey         string // files
@@ -111,6 +111,9 @@ func (a *app) run(ctx context.Context, f runFlags) error {
 	defer dir.close()
 	if err := a.loadKeys(p); err != nil {
 		return err
+	}
+	if p.keys.made && p.node.DHT != nil {
+		p.node.DHT = &newKeyDHT{DHT: p.node.DHT}
 	}
 	err = a.serve(ctx, p)
 	if err != nil && p.keys.made && !holdsGroup(p.node.Data, p.group.Name) {
@@ -255,7 +258,7 @@ func (a *app) runGroup(ctx context.Context, p plan, node *logmesh.Node, l net.Li
 			stop()
 			background.Wait()
 			a.say("this node has left the group; to join again, start it with --join")
-			return p.recorder.set("join") // else the next start would undo that
+			return errors.Join(p.recorder.set("join"), p.recorder.set("dht")) // else the next start would undo that
 		}
 		return fmt.Errorf("%w: %w", errGroupStopped, group.Err())
 	}

@@ -89,6 +89,7 @@ func TestCommands(t *testing.T) {
 			"nowseen":  nowSeen,
 			"failing":  failing,
 			"fakeport": fakePort,
+			"dhtnode":  dhtNode,
 			"ready":    ready,
 			"newfile":  newFile,
 			"exits":    exits,

@@ -20,6 +20,7 @@ import (
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/cli/show"
 	"github.com/logmesh/logmesh/internal/ops/cli/top"
+	"github.com/logmesh/logmesh/status"
 )
 
 func (a *app) statusCommand() *cobra.Command {
@@ -186,6 +187,11 @@ func screen(st logmesh.Status) string {
 	if len(relays) > 0 {
 		add("relays", "others reach this node through %s", codec.ShortPeers(relays))
 	}
+	if st.DHT != nil {
+		for i, line := range show.Wrap(dhtText(st.DHT), screenColumns-10, 2) {
+			add([]string{"DHT", ""}[i], "%s", line)
+		}
+	}
 	indexes := fmt.Sprintf("%s  applied %s", show.Count(st.Committed), show.Count(st.Applied))
 	end := fmt.Sprintf("last %s  commits %s", show.Count(st.Last), show.Speed(st.CommitPerSec))
 	if len(indexes)+len(end)+2 <= screenColumns-10 {
@@ -217,6 +223,21 @@ func phase(st logmesh.Status) string {
 		return string(st.Phase) + ", but " + why
 	}
 	return why
+}
+
+// dhtText says in few words what the node does in its DHT.
+func dhtText(d *status.DHT) string {
+	text := "this node is published"
+	switch {
+	case d.Error != "":
+		return d.Error
+	case len(d.Published) == 0:
+		text = "no address of this node is published"
+	}
+	if d.Searching {
+		text += "; looking for members"
+	}
+	return text
 }
 
 // ownAddress returns the best address at which others have reached the node, or
