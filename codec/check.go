@@ -13,6 +13,8 @@ func (*Hello) frameType() FrameType               { return TypeHello }
 func (*Proof) frameType() FrameType               { return TypeProof }
 func (*Accept) frameType() FrameType              { return TypeAccept }
 func (*Refuse) frameType() FrameType              { return TypeRefuse }
+func (*Challenge) frameType() FrameType           { return TypeChallenge }
+func (*Statement) frameType() FrameType           { return TypeStatement }
 func (*RaftOpen) frameType() FrameType            { return TypeRaftOpen }
 func (*RaftBatch) frameType() FrameType           { return TypeRaftBatch }
 func (*NotMe) frameType() FrameType               { return TypeNotMe }
@@ -97,6 +99,22 @@ func (m *Accept) check() error { return checkText("machine", m.Machine, maxMachi
 func (m *Refuse) check() error {
 	return errors.Join(checkText("field", m.Field, maxField),
 		checkText("value", m.Ours, maxReason), checkText("value", m.Theirs, maxReason), checkIndex(m.Ended))
+}
+
+func (m *Challenge) check() error { return checkPlace(m.Place) }
+
+func (m *Statement) check() error {
+	if len(m.Process) != processBytes || len(m.Signature) != signatureBytes {
+		return fmt.Errorf("a process of %d bytes and a signature of %d, not %d and %d", len(m.Process), len(m.Signature), processBytes, signatureBytes)
+	}
+	return checkPlace(m.Place)
+}
+
+func checkPlace(place string) error {
+	if place == "" {
+		return errors.New("a process without a place")
+	}
+	return checkText("place", place, maxReason)
 }
 
 func (m *RaftBatch) check() error { return checkCount("messages", len(m.Messages), MaxRaftBatch) }

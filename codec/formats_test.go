@@ -95,7 +95,7 @@ func eachField(visit func(name, key string, optional bool, typ reflect.Type)) {
 
 // messagesHash is a hash of all messages of LatestVersion: of their fields, and of
 // the limits of their frames.
-const messagesHash = "244a92dcda90e3d22a21ddf6ab3865a08d3c552b55872d96a6169aa13e0e82c4"
+const messagesHash = "f712f0de78ff0af053595f536116366f407c779cd9dae36b0a97211b342e428d"
 
 // A message must not change under one version: nodes of the commit before this one
 // would refuse it.

@@ -18,6 +18,9 @@ const (
 	TypeAccept FrameType = 0x12
 	TypeRefuse FrameType = 0x13
 
+	TypeChallenge FrameType = 0x14
+	TypeStatement FrameType = 0x15
+
 	TypeRaftOpen  FrameType = 0x20
 	TypeRaftBatch FrameType = 0x21
 	TypeNotMe     FrameType = 0x22
@@ -68,6 +71,9 @@ var frameTypes = map[FrameType]struct {
 	TypeProof:  {"Proof", 4 << 10},
 	TypeAccept: {"Accept", 4 << 10},
 	TypeRefuse: {"Refuse", 4 << 10},
+
+	TypeChallenge: {"Challenge", 4 << 10},
+	TypeStatement: {"Statement", 4 << 10},
 
 	TypeRaftOpen:  {"RaftOpen", 1 << 10},
 	TypeRaftBatch: {"RaftBatch", 4 << 20},

@@ -38,6 +38,8 @@ func sameBytes(t *testing.T, data, again []byte, err error) {
 func FuzzHello(f *testing.F)               { fuzzMessage(f, TypeHello) }
 func FuzzProof(f *testing.F)               { fuzzMessage(f, TypeProof) }
 func FuzzAccept(f *testing.F)              { fuzzMessage(f, TypeAccept) }
+func FuzzChallenge(f *testing.F)           { fuzzMessage(f, TypeChallenge) }
+func FuzzStatement(f *testing.F)           { fuzzMessage(f, TypeStatement) }
 func FuzzRefuse(f *testing.F)              { fuzzMessage(f, TypeRefuse) }
 func FuzzRaftOpen(f *testing.F)            { fuzzMessage(f, TypeRaftOpen) }
 func FuzzRaftBatch(f *testing.F)           { fuzzMessage(f, TypeRaftBatch) }

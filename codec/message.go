@@ -443,6 +443,26 @@ type Connect struct {
 	Service string  `cbor:"2,keyasint"`
 }
 
+// Challenge asks a process to prove that it runs. A process sends it when a member has refused it as a duplicate.
+type Challenge struct {
+	Group GroupID `cbor:"1,keyasint"`
+	Nonce Hash    `cbor:"2,keyasint"`
+	Place string  `cbor:"3,keyasint"` // where the refused process runs, for people
+}
+
+// Statement answers a Challenge.
+type Statement struct {
+	Process   []byte `cbor:"1,keyasint"` // the beginning of the signer's nonces in Hello
+	Place     string `cbor:"2,keyasint"` // where the signer runs, for people
+	Signature []byte `cbor:"3,keyasint"` // made with the identity key
+}
+
+// The sizes of a Statement's fields.
+const (
+	processBytes   = 12
+	signatureBytes = 64
+)
+
 // Punch is a step of two nodes that make a direct connection through their routers.
 type Punch struct {
 	Addrs    []string `cbor:"1,keyasint,omitempty"` // of the sender's QUIC sockets

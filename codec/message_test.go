@@ -53,6 +53,8 @@ func TestMessageRules(t *testing.T) {
 		"machine too long":         &Proof{Machine: string(make([]byte, maxMachine+1))},
 		"machine not UTF-8":        &Accept{Machine: "\xff"},
 		"field too long":           &Refuse{Field: string(make([]byte, maxField+1))},
+		"no place":                 &Challenge{},
+		"short signature":          &Statement{Process: make([]byte, processBytes), Place: "here", Signature: []byte{1}},
 		"value too long":           &Refuse{Theirs: string(make([]byte, maxReason+1))},
 		"too many Raft messages":   &RaftBatch{Messages: make([][]byte, MaxRaftBatch+1)},
 		"index too great":          &RemovedAt{Index: maxIndex + 1},

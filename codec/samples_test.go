@@ -75,6 +75,8 @@ func bondSamples() []sample {
 		}},
 		{"Connect", &Connect{Service: "stream/prices"}},
 		{"Connect in a group", &Connect{Group: hashOf(3), Service: "function/quote"}},
+		{"Challenge", &Challenge{Group: hashOf(3), Nonce: hashOf(4), Place: "/ip4/192.0.2.7/tcp/4001"}},
+		{"Statement", &Statement{Process: []byte("twelve bytes"), Place: "/ip4/192.0.2.8/tcp/4001", Signature: make([]byte, signatureBytes)}},
 		{"Punch", &Punch{Addrs: []string{"/ip4/192.0.2.7/udp/4001/quic-v1"}, Obstacle: ObstaclePortsChange}},
 		{"Punch that asks for the handshake", &Punch{Dial: true}},
 	}
@@ -237,6 +239,8 @@ func largest() map[FrameType]Message {
 			Tags:   repeat(MaxTags, strings.Repeat("t", MaxTagBytes)), Services: repeat(MaxServices, strings.Repeat("s", MaxServiceBytes)),
 		},
 		&Connect{Group: hash, Service: strings.Repeat("s", MaxServiceBytes)},
+		&Challenge{Group: hash, Nonce: hash, Place: reason},
+		&Statement{Process: make([]byte, processBytes), Place: reason, Signature: make([]byte, signatureBytes)},
 		&Punch{Addrs: addrs, Obstacle: 255, Dial: true},
 	}
 	out := map[FrameType]Message{}
