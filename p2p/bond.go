@@ -63,7 +63,7 @@ func (g *Group) tryBond(ctx context.Context, p peer.ID, key *derivedKey) error {
 	case isDuplicate:
 		_ = s.Close()
 		if duplicate.Other == "" {
-			g.verifyDuplicate(p, duplicate)
+			err = g.verifyDuplicate(p, s.Conn(), duplicate)
 			g.net.cut(p, codeClosed)
 		}
 	case errors.Is(err, ErrWrongKey):
@@ -109,8 +109,8 @@ func (g *Group) askBond(s network.Stream, p peer.ID, key *derivedKey) error {
 	if differs := differ(ours, theirs); differs != nil {
 		return differs
 	}
-	if at := g.duplicate(p, s.Conn(), hello.Nonce); at != nil {
-		return g.refuseDuplicate(p, s.Conn(), at)
+	if first := g.duplicate(p, s.Conn(), hello.Nonce); first != nil {
+		return g.refuseDuplicate(p, s.Conn(), first)
 	}
 	if !g.establish(p, hello.Nonce, theirs, key.id) {
 		return ErrNotBonded
@@ -217,9 +217,9 @@ func (g *Group) answerBond(s network.Stream, p peer.ID, hello codec.Hello) (netw
 	if err != nil {
 		return codeProtocol, err
 	}
-	if at := g.duplicate(p, s.Conn(), hello.Nonce); at != nil {
-		err := h.send(&codec.Refuse{Field: "identity", Ours: strings.Join(at, " ")})
-		return 0, errors.Join(g.refuseDuplicate(p, s.Conn(), at), err)
+	if first := g.duplicate(p, s.Conn(), hello.Nonce); first != nil {
+		refused := g.refuseDuplicate(p, s.Conn(), first) // before the process can send its challenge
+		return 0, errors.Join(refused, h.send(&codec.Refuse{Field: "identity", Ours: strings.Join(g.net.lines.where(first), " ")}))
 	}
 	ours := g.claims()
 	if e := differ(ours, theirs); e != nil {

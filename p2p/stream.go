@@ -75,7 +75,7 @@ func (s *stream) checkReset(err error) {
 	}
 	switch remoteCode(err) {
 	case codeNotBonded, codeNoGroup, codeClosed, codeLog:
-		if _, foreign := s.group.net.lines.foreign.Load(s.Conn().ID()); !foreign { // the bond is with the same process
+		if !s.group.net.maybeDuplicate(s.Conn()) {
 			s.group.unbond(s.bond.peer, s.bond)
 		}
 	}
