@@ -62,6 +62,7 @@ func (g *Group) statusAndProblems() (Status, alerts.Seen) {
 		s.Error = err.Error()
 	}
 	for i, m := range s.Members {
+		s.Members[i].Addrs = g.node.net.WithRelays(m.Peer, m.Addrs)
 		if m.Connected && !m.Self {
 			s.Members[i].RTT = g.node.net.RTT(m.Peer)
 		}

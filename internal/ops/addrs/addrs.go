@@ -74,13 +74,23 @@ func ScopeOf(addr string) Scope {
 	return Internet
 }
 
+// Widest returns the greatest scope among the best addresses of members, and their addresses through relays.
+func Widest(members []status.MemberStatus) (widest Scope) {
+	for _, m := range members {
+		for i, addr := range m.Addrs {
+			if _, _, relayed := Relay(addr); i == 0 || relayed {
+				widest = max(widest, ScopeOf(addr))
+			}
+		}
+	}
+	return widest
+}
+
 // Hidden reports whether a member may run although others cannot dial it. Such a member names a relay, or its best
-// address has a smaller scope than that of another member.
+// address has less than the widest scope of the members.
 func Hidden(m status.MemberStatus, members []status.MemberStatus) bool {
 	if _, relays := Split(m.Addrs); len(relays) > 0 {
 		return true
 	}
-	return len(m.Addrs) > 0 && slices.ContainsFunc(members, func(other status.MemberStatus) bool {
-		return len(other.Addrs) > 0 && ScopeOf(other.Addrs[0]) > ScopeOf(m.Addrs[0])
-	})
+	return len(m.Addrs) > 0 && ScopeOf(m.Addrs[0]) < Widest(members)
 }

@@ -18,7 +18,7 @@ func reach(f *findings, st logmesh.Status) {
 	own, relays := addrs.Own(st.Reach)
 	local, elsewhere, missing := true, false, false
 	var reached, open []string
-	var named []codec.PeerID // the relays in the group's configuration
+	hidden, served := false, false // this node may be behind a router; it is connected to a member that is not
 	for _, a := range own {
 		local = local && addrs.ScopeOf(a.Addr) == addrs.Machine
 		if a.Reached > 0 {
@@ -29,9 +29,10 @@ func reach(f *findings, st logmesh.Status) {
 	}
 	for _, m := range st.Members {
 		if m.Self {
-			_, named = addrs.Split(m.Addrs)
+			hidden = addrs.Hidden(m, st.Members) && addrs.Widest(st.Members) == addrs.Internet
 			continue
 		}
+		served = served || m.Connected && !addrs.Hidden(m, st.Members)
 		elsewhere = elsewhere || slices.ContainsFunc(m.Addrs, func(a string) bool { return addrs.ScopeOf(a) != addrs.Machine })
 		missing = missing || !m.Connected && !m.Distant
 	}
@@ -43,9 +44,9 @@ func reach(f *findings, st logmesh.Status) {
 		f.ok(check, "others reach this node through a relay: %s", short(relays))
 	case len(relays) > 0:
 		f.ok(check, "members have connected at %s; others reach this node through a relay: %s", strings.Join(reached, ", "), short(relays))
-	case len(named) > 0 && missing:
-		f.warn(check, "see whether the relay runs, and whether this machine is online; against the next failure, "+anotherPath,
-			"others reach this node through a relay, and none answers: %s", short(named))
+	case hidden && !served && missing && len(reached) == 0:
+		f.warn(check, "see whether this machine is online, and whether the server or relay runs; against the next failure, "+anotherPath,
+			"this node seems to be behind a router, and no relay answers")
 	case local && elsewhere && missing:
 		f.fault(check, listen, "this node listens on this machine only, but other members are elsewhere")
 	case local && elsewhere:

@@ -100,6 +100,7 @@ func TestAdviceAtHome(t *testing.T) {
 	require.NotRegexp(t, "start it|--listen|--announce", fmt.Sprint(Examine(t.Context(), s)))
 
 	n.status.Members[1].Connected, n.peers, n.status.Reach = false, nil, n.status.Reach[:1]
+	n.status.Members[0].Addrs = n.status.Members[0].Addrs[:1]
 	var all []Finding
 	for _, f := range Examine(t.Context(), s) {
 		if f.Level != OK {
@@ -109,6 +110,6 @@ func TestAdviceAtHome(t *testing.T) {
 	require.Len(t, all, 3)
 	require.Contains(t, all[0].Mend, "start it", "the server")
 	require.Contains(t, all[1].Mend, "its relay aaaaaa")
-	require.Contains(t, all[2].Text, "through a relay, and none answers: …aaaaaa")
+	require.Contains(t, all[2].Text, "behind a router, and no relay answers")
 	require.NotRegexp(t, "start it|--listen|--announce", fmt.Sprint(all[1:]))
 }
