@@ -178,6 +178,39 @@ func TestExtendOfOpenLeaseOnly(t *testing.T) {
 	})
 }
 
+// relayedStream is a stream that a better path can supersede.
+type relayedStream struct {
+	Stream
+	superseded chan struct{}
+}
+
+func (s relayedStream) Superseded() <-chan struct{} { return s.superseded }
+
+// A lease on a superseded stream runs out, and the next one takes a new stream. The coordinator sees no failure.
+func TestNextLeaseTakesTheBetterPath(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newFetching(t)
+		open, superseded := x.net.open, make(chan struct{})
+		x.net.open = func(ctx context.Context, p codec.PeerID) (Stream, error) {
+			x.net.open = open
+			s, err := open(ctx, p)
+			return relayedStream{s, superseded}, err
+		}
+		x.send(fetchOf(1, 0, 1))
+		old := x.stream(0)
+		require.Equal(t, codec.TypeFetch, x.read(old))
+		close(superseded)
+		x.send(codec.Extend{Lease: 1, Seq: 1, Ranges: []codec.WantRange{{From: 5, To: 6}}}, codec.Trim{Lease: 1, Seq: 2, Place: 1}, fetchOf(2, 5, 6))
+		require.Zero(t, old.waiting())
+		x.answer(old, blockOf(1, 0), endOf(1))
+		require.Equal(t, codec.TypeFetch, x.read(x.stream(1)))
+		got := x.coord.take()
+		require.Len(t, got, 2)
+		require.IsType(t, blockArrived{}, got[0])
+		require.IsType(t, catchup.LeaseEnded{}, got[1])
+	})
+}
+
 // After Cancel the fetcher is busy until End. If there is no End, it resets the stream,
 // reports that, and opens another stream for the next lease.
 func TestCancelWithoutEnd(t *testing.T) {

@@ -268,13 +268,14 @@ func (r *reservations) findNAT(relays []network.Conn) bool {
 }
 
 // hidden reports whether others may be unable to dial this node. A firewall or a proxy does not show as a NAT does. The node
-// assumes one if no peer has dialled it, and it has needed a relay or a WebSocket.
+// assumes one if no peer has dialled it, and it has needed a relay or a WebSocket. A dial over QUIC passes a firewall if
+// this node has dialled the peer, too.
 func (r *reservations) hidden() bool {
 	if r.behindNAT() {
 		return true
 	}
 	for _, report := range r.net.reports.all() {
-		if report.reached != nil {
+		if report.reached != nil && (!isQUIC(report.reached) || !report.observed.IsValid()) {
 			return false
 		}
 	}

@@ -111,12 +111,16 @@ func (s *source) PreferredSourceIPForDestination(*net.UDPAddr) (net.IP, error) {
 
 // Options connects the sockets of a new libp2p host to the network, over a link.
 func (n *Network) Options(l Link) []quicreuse.Option {
+	return n.options(l, func(c net.PacketConn) net.PacketConn { return c })
+}
+
+func (n *Network) options(l Link, wrap func(net.PacketConn) net.PacketConn) []quicreuse.Option {
 	from := &source{}
 	return []quicreuse.Option{
 		quicreuse.OverrideSourceIPSelector(func() (quicreuse.SourceIPSelector, error) { return from, nil }),
 		quicreuse.OverrideListenUDP(func(_ string, at *net.UDPAddr) (net.PacketConn, error) {
 			from.ip = at.IP
-			return n.sim.NewEndpoint(at, l.settings()), nil
+			return wrap(n.sim.NewEndpoint(at, l.settings())), nil
 		}),
 	}
 }

@@ -1,0 +1,232 @@
+package p2ptest
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/p2p"
+	"github.com/logmesh/logmesh/status"
+)
+
+// These tests are of package p2p's relays and paths. They are here because they need the simulated network.
+
+func TestRelayedPeersGoDirect(t *testing.T) {
+	inWorld(t, func(w *world) {
+		p := w.server(nil)
+		a, b := w.homes(p)
+		w.configure(false, p, a, b)
+		w.within(5*time.Second, "a bond through the server", through(p, a, b))
+		w.within(5*time.Second, "a reason", func() bool { return a.path(b).PunchError != "" && b.path(a).PunchError != "" })
+		require.Equal(t, "relay", a.path(b).Transport)
+		require.Contains(t, a.path(b).PunchError, "no packet got through")
+		require.NotZero(t, p.path(a).Circuits)
+		require.NotZero(t, p.net.Counts().Relay.Bytes)
+		own := a.net.OwnAddrs()
+		require.Equal(t, status.OwnAddress{Addr: p.net.Addrs()[0] + "/p2p-circuit", Source: p2p.AddrRelay}, own[len(own)-1])
+		require.Equal(t, []string{Listen(a.place)}, a.net.Listening())
+		require.Len(t, p.net.OwnAddrs(), 1, "the server needs no relay")
+
+		time.Sleep(20 * time.Second)
+		a.firewall.Block()
+		w.within(time.Minute, "the punch is repeated", through(nil, a, b))
+		require.True(t, a.path(b).Punched && b.path(a).Punched)
+		require.Empty(t, a.path(b).PunchError)
+		w.within(3*time.Second, "the circuit closes", func() bool { return p.net.Counts().Relay.Circuits == 0 })
+		punches := a.net.Counts().Relay.Punches
+		require.EqualValues(t, 1, punches["direct"])
+		require.Less(t, punches["failed"], uint64(7), "the waits grow")
+
+		w.net.Cut(p.place)
+		time.Sleep(time.Minute)
+		require.True(t, through(nil, a, b)(), "the homes outlive the server")
+	})
+}
+
+// Raft messages and a running call lose nothing when a direct connection replaces a relayed one.
+func TestMoveLosesNothing(t *testing.T) {
+	inWorld(t, func(w *world) {
+		p := w.server(nil)
+		a, b := w.homes(p)
+		w.configure(false, p, a, b)
+		w.within(5*time.Second, "a bond through the server", through(p, a, b))
+		called := make(chan error)
+		go func() {
+			_, err := a.group.Call(w.t.Context(), b.net.ID(), &codec.Members{})
+			called <- err
+		}()
+		a.firewall.Block()
+		var sent []codec.Index
+		for i := range codec.Index(2000) {
+			require.True(t, a.group.SendRaft(b.net.ID(), 1, 2, &codec.Progress{RaftApplied: i}, false))
+			sent = append(sent, i)
+			if time.Sleep(4 * time.Millisecond); i == 1000 {
+				require.True(t, through(nil, a, b)())
+				require.NotZero(t, p.net.Counts().Relay.Circuits, "the call still runs on the circuit")
+			}
+		}
+		require.NoError(t, <-called)
+		time.Sleep(time.Second)
+		require.Zero(t, p.net.Counts().Relay.Circuits)
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		require.Equal(t, sent, b.progress)
+	})
+}
+
+// The server is not in the group's topic, so gossip has only the stream between the homes.
+func TestGossipOutlastsFiftyChanges(t *testing.T) {
+	inWorld(t, func(w *world) {
+		p := w.server(func(c *p2p.Config) { c.Relay = p2p.RelayAll })
+		require.NoError(t, p.group.Close())
+		a, b := w.homes(p)
+		w.nodes = w.nodes[1:]
+		w.configure(false, a, b)
+		w.nodes = append(w.nodes, p)
+		w.within(5*time.Second, "a bond through the server", through(p, a, b))
+		for change := uint64(1); change <= 50; change++ {
+			if change%2 == 1 {
+				a.firewall.Block()
+				w.within(10*time.Second, "direct", func() bool { return through(nil, a, b)() && p.net.Counts().Relay.Circuits == 0 })
+			} else {
+				a.firewall.Block(b.place)
+				w.within(5*time.Second, "relayed", through(p, a, b))
+			}
+			time.Sleep(500 * time.Millisecond)
+			require.NoError(t, a.group.Broadcast(codec.AvailabilityRequest{Nonce: change}))
+			require.NoError(t, b.group.Broadcast(codec.AvailabilityRequest{Nonce: change}))
+			w.within(time.Second, "gossip", func() bool { return a.asked.Load() == change && b.asked.Load() == change })
+		}
+		require.Zero(t, a.unbonds.Load()+b.unbonds.Load(), "the bond outlasts all paths")
+	})
+}
+
+func TestRelayHangs(t *testing.T) {
+	inWorld(t, func(w *world) {
+		p := w.server(nil)
+		q := w.server(nil, p)
+		a, b := w.homes(p, q)
+		w.configure(false, p, q, a, b)
+		w.within(15*time.Second, "a spare relay", func() bool { return a.answers(b) && a.path(b).SpareRelays == 1 })
+		if a.path(b).Relay == q.net.ID() {
+			p, q = q, p
+		}
+		w.net.Cut(p.place)
+		w.within(5*time.Second, "the other relay takes over", through(q, a, b))
+		require.False(t, slices.ContainsFunc(a.net.Addrs(), func(addr string) bool { return strings.Contains(addr, string(p.net.ID())) }),
+			"a silent relay is not named")
+	})
+}
+
+// A server that comes late reaches the homes through the first one. They must dial it all the same.
+func TestLateServerBecomesARelay(t *testing.T) {
+	inWorld(t, func(w *world) {
+		p := w.server(nil)
+		a, b := w.homes(p)
+		w.configure(false, p, a, b)
+		w.within(5*time.Second, "a bond through the server", through(p, a, b))
+		time.Sleep(15 * time.Second)
+		q := w.server(nil, p)
+		w.configure(false, p, a, b, q)
+		w.within(10*time.Second, "reservations", func() bool {
+			return a.net.Counts().Relay.Reservations == 2 && b.net.Counts().Relay.Reservations == 2
+		})
+		w.net.Cut(p.place)
+		w.within(5*time.Second, "the late server takes over", through(q, a, b))
+	})
+}
+
+func TestRelayChecksRights(t *testing.T) {
+	inWorld(t, func(w *world) {
+		p := w.server(nil)
+		a, guest := w.homes(p)
+		w.configure(true, p, a)
+		time.Sleep(20 * time.Second)
+		require.True(t, p.answers(guest))
+		require.Empty(t, a.path(guest).Peer, "the key alone gives no right")
+		require.Zero(t, guest.net.Counts().Relay.Reservations)
+
+		w.mu.Lock()
+		w.invited = map[codec.PeerID]bool{guest.net.ID(): true}
+		w.mu.Unlock()
+		w.within(15*time.Second, "an invited guest is relayed", through(p, a, guest))
+		w.configure(true, p, a, guest)
+		w.mu.Lock()
+		w.invited = nil
+		w.mu.Unlock()
+		time.Sleep(10 * time.Second)
+		require.True(t, through(p, a, guest)())
+
+		w.configure(true, p, a)
+		w.within(7*time.Second, "a removed member is cut off", func() bool { return a.path(guest).Peer == "" })
+		time.Sleep(time.Minute)
+		require.Empty(t, a.path(guest).Peer)
+	})
+}
+
+func TestRelayOff(t *testing.T) {
+	off := func(c *p2p.Config) { c.Relay = p2p.RelayOff }
+	inWorld(t, func(w *world) {
+		p := w.server(off)
+		a, b := w.homes(p)
+		w.configure(false, p, a, b)
+		time.Sleep(30 * time.Second)
+		require.Empty(t, a.path(b).Peer, "the server relays for nobody")
+
+		c := w.home(func(c *p2p.Config) {
+			off(c)
+			c.Peers = []string{p.net.Addrs()[0] + "/p2p-circuit/p2p/" + string(a.net.ID())}
+		})
+		w.within(15*time.Second, "a reason", func() bool { return len(c.group.Unreachable()) > 0 })
+		require.Contains(t, c.group.Unreachable()[0].Reason, "this node uses none")
+	})
+}
+
+func TestWhyARelayDoesNotLead(t *testing.T) {
+	inWorld(t, func(w *world) {
+		p := w.server(nil)
+		gone := w.home(nil, p)
+		w.configure(false, p, gone)
+		require.NoError(t, gone.net.Close())
+		a := w.home(func(c *p2p.Config) {
+			c.Peers = []string{p.net.Addrs()[0] + "/p2p-circuit/p2p/" + string(gone.net.ID())}
+		})
+		says := func(text string) func() bool {
+			return func() bool {
+				return slices.ContainsFunc(a.group.Unreachable(), func(u status.UnreachablePeer) bool { return strings.Contains(u.Reason, text) })
+			}
+		}
+		w.within(15*time.Second, "the reason", says("the peer is not connected to the relay "+p.net.ID().Short()))
+		w.configure(true, p, gone)
+		w.within(30*time.Second, "the reason", says("the relay "+p.net.ID().Short()+" does not relay between"))
+		require.NoError(t, p.net.Close())
+		w.within(30*time.Second, "the reason", says("its relay "+p.net.ID().Short()+" does not answer"))
+	})
+}
+
+// On a slow line the pings of a sender wait for seconds behind its data. Its connection is not dead.
+func TestFullLineIsNoDeadPath(t *testing.T) {
+	inWorld(t, func(w *world) {
+		p := w.server(nil)
+		w.link.Up = 2 * Mbit
+		a, b := w.homes(p)
+		w.configure(false, p, a, b)
+		w.within(5*time.Second, "a bond through the server", through(p, a, b))
+		s, err := a.group.OpenSync(w.t.Context(), b.net.ID())
+		require.NoError(t, err)
+		const size = 3 << 20
+		go func() {
+			_, _ = s.Write(make([]byte, size)) // the count below shows an error
+			_ = s.Close()
+		}()
+		w.within(30*time.Second, "the data", func() bool {
+			require.True(t, a.answers(b))
+			return b.received.Load() > 0
+		})
+		require.EqualValues(t, size, b.received.Load())
+	})
+}
