@@ -147,6 +147,18 @@ func TestOldAndNewAddresses(t *testing.T) {
 	require.ElementsMatch(t, append(old, moved...), find(t, client(t, a.Addr(), b.Addr())))
 }
 
+// A node of the DHT keeps a limited number of a peer's addresses. The newest one must be among them.
+func TestManyMoves(t *testing.T) {
+	s, r := dhttest.Start(t, 1)[0], records{secret}
+	_, id := member(t, 0)
+	for port := range 300 {
+		old := r.tagged(id, ma.StringCast(fmt.Sprintf("/ip4/192.168.7.7/tcp/%d", port+1)))
+		require.NoError(t, s.ProviderStore().AddProvider(t.Context(), r.key(), peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{old}}))
+	}
+	want := publish(t, client(t, s.Addr()), direct)
+	require.Subset(t, find(t, client(t, s.Addr())), want)
+}
+
 // Thousands of false records, and false addresses of a true member, change no result.
 func TestFalseRecords(t *testing.T) {
 	s := dhttest.Start(t, 1)[0]

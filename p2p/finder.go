@@ -123,33 +123,40 @@ func (f *finder) addrs() (out []string) {
 	return out
 }
 
+// publication is what a node gives to the DHT, and when.
+type publication struct {
+	addrs   []string
+	secrets [][32]byte
+	at      time.Time
+}
+
+// covers reports whether next would add nothing. An address cannot be withdrawn, so its loss needs no visit.
+func (p publication) covers(next publication) bool {
+	return subset(next.addrs, p.addrs) && subset(next.secrets, p.secrets) && next.at.Sub(p.at) < republishEvery
+}
+
 // publishLoop publishes at the start, when the node has a new address or key, and every republishEvery. A node that is
 // no member yet publishes too: the members may be unable to take a connection, and then dial it.
 func (f *finder) publishLoop() {
-	var (
-		addrs   []string // of the last visit that succeeded
-		secrets [][32]byte
-		due     time.Time
-		waits   = publishBackoff()
-	)
+	var last publication // zero: the DHT may lack the node
+	waits := publishBackoff()
 	for pause := time.Duration(0); sleep(f.g.ctx, pause); {
 		pause = lookInterval
-		nowAddrs, nowSecrets := f.addrs(), f.secrets()
+		next := publication{f.addrs(), f.secrets(), time.Now()}
 		select {
 		case <-f.again:
 		default:
-			if subset(nowAddrs, addrs) && subset(nowSecrets, secrets) && time.Now().Before(due) {
+			if last.covers(next) {
 				continue
 			}
 		}
-		err := f.publish(nowSecrets, nowAddrs)
+		err := f.publish(next.secrets, next.addrs)
 		f.report(&f.publishErr, err)
-		if err != nil {
-			due, pause = time.Time{}, waits.wait()
-			continue
+		if last = next; err != nil {
+			last, pause = publication{}, waits.wait()
+		} else {
+			waits.reset()
 		}
-		addrs, secrets, due = nowAddrs, nowSecrets, time.Now().Add(republishEvery)
-		waits.reset()
 	}
 }
 

@@ -3,6 +3,7 @@
 package dhttest
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
+	ma "github.com/multiformats/go-multiaddr"
 	"github.com/stretchr/testify/require"
 )
 
@@ -20,9 +22,10 @@ const Loopback = "/ip4/127.0.0.1/tcp/0"
 // Server is a node of a DHT.
 type Server struct{ *kad.IpfsDHT }
 
-// Listen starts a node at a multiaddr. With a network key, its network is private.
+// Listen starts a node at a multiaddr, in the network namespace of the caller's thread. With a network key, its
+// network is private.
 func Listen(addr string, networkKey []byte, opts ...kad.Option) (Server, error) {
-	setup := []libp2p.Option{libp2p.ListenAddrStrings(addr), libp2p.DisableRelay(), libp2p.DisableMetrics(), libp2p.ResourceManager(&network.NullResourceManager{})}
+	setup := []libp2p.Option{libp2p.NoListenAddrs, libp2p.DisableMetrics(), libp2p.ResourceManager(&network.NullResourceManager{})}
 	if networkKey != nil {
 		setup = append(setup, libp2p.PrivateNetwork(networkKey), libp2p.Transport(tcp.NewTCPTransport))
 	}
@@ -30,10 +33,12 @@ func Listen(addr string, networkKey []byte, opts ...kad.Option) (Server, error) 
 	if err != nil {
 		return Server{}, err
 	}
+	if err := h.Network().Listen(ma.StringCast(addr)); err != nil {
+		return Server{}, errors.Join(err, h.Close())
+	}
 	d, err := kad.New(h, append(opts, kad.Mode(kad.ModeServer), kad.DisableAutoRefresh())...)
 	if err != nil {
-		_ = h.Close()
-		return Server{}, err
+		return Server{}, errors.Join(err, h.Close())
 	}
 	return Server{d}, nil
 }
