@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/status"
+	"github.com/logmesh/logmesh/testnet/internet"
 	"github.com/logmesh/logmesh/testnet/network"
 )
 
@@ -33,9 +35,13 @@ const (
 //	logmesh.toml   settings of all nodes; empty at first
 //	group.key      the group key
 //	lock           held by the command that works on the network
+//	nat            the kinds of its routers, if it has some
 //	nodeN          the data of node N, from 1
 //	nodeN.log      the output of all its runs
-type local struct{ dir string }
+type local struct {
+	dir      string
+	internet *internet.Internet // nil: not opened yet
+}
 
 func (l *local) path(name string) string { return filepath.Join(l.dir, name) }
 
@@ -58,8 +64,11 @@ func (l *local) lock(ctx context.Context) (unlock func(), err error) {
 }
 
 // open locks the network, which it makes if the directory is missing or empty. Without
-// program it builds the node.
-func (l *local) open(ctx context.Context, program string) (unlock func(), err error) {
+// program it builds the node. routers is the value of --nat.
+func (l *local) open(ctx context.Context, program, routers string) (unlock func(), err error) {
+	if err := checkNAT(routers); err != nil {
+		return nil, err
+	}
 	if l.dir, err = filepath.Abs(l.dir); err != nil {
 		return nil, err
 	}
@@ -80,6 +89,9 @@ func (l *local) open(ctx context.Context, program string) (unlock func(), err er
 		if out, err := exec.CommandContext(ctx, l.path("logmesh"), "key", "new", l.path("group.key")).CombinedOutput(); err != nil {
 			return nil, errors.Join(fmt.Errorf("make a group key: %w\n%s", err, out), os.Remove(l.path("logmesh")))
 		}
+	}
+	if err := l.setRouters(routers); err != nil {
+		return nil, err
 	}
 	return l.lock(ctx)
 }
@@ -182,7 +194,11 @@ func (l *local) up(ctx context.Context, count, voters int, flags []string) error
 		}
 		ctx, cancel := context.WithTimeout(ctx, onlineWithin)
 		defer cancel()
-		if err := l.node(1).Start(ctx, append([]string{"--found", "--voters", fmt.Sprint(voters)}, flags...)...); err != nil {
+		first, err := l.placed(1)
+		if err != nil {
+			return err
+		}
+		if err := first.Start(ctx, append([]string{"--found", "--voters", fmt.Sprint(voters)}, flags...)...); err != nil {
 			return err
 		}
 	}
@@ -211,17 +227,26 @@ func (l *local) join(ctx context.Context, numbers []int, flags []string) error {
 	if len(running) == 0 {
 		return errors.New("no node runs; testnet/up.sh starts them")
 	}
-	var through *network.Node
-	for _, through = range running {
-		break
+	if l.routers() != "" && running[1] == nil && numbers[0] != 1 {
+		return errors.New("a home cannot reach the others while the server is stopped; 'testnet/add-node.sh 1' starts it")
 	}
 	var stopped []*network.Node
 	for _, n := range numbers {
-		if running[n] == nil {
-			stopped = append(stopped, l.node(n))
+		if running[n] != nil {
+			continue
 		}
+		node, err := l.placed(n)
+		if err != nil {
+			return err
+		}
+		stopped = append(stopped, node)
 	}
-	return network.Join(ctx, through, stopped, flags...)
+	return network.Join(ctx, lowest(running), stopped, flags...)
+}
+
+// lowest returns the node with the lowest number. With routers, that is the server.
+func lowest(nodes map[int]*network.Node) *network.Node {
+	return nodes[slices.Min(slices.Collect(maps.Keys(nodes)))]
 }
 
 // status prints a table, and fails if a node is not well.
@@ -247,8 +272,8 @@ func (l *local) status(ctx context.Context, out io.Writer) error {
 				faults++
 			}
 		}
-		_, _ = fmt.Fprintf(t, "%d\t%s\t%s\t%d\t%.12s\t%d\thttp://%s/\t%s\n",
-			n, st.Phase, st.Role, st.Applied, st.Digest, node.Ready().PID, node.Ready().API, strings.Join(alerts, ", "))
+		_, _ = fmt.Fprintf(t, "%d\t%s\t%s\t%d\t%.12s\t%d\t%s\t%s\n",
+			n, st.Phase, st.Role, st.Applied, st.Digest, node.Ready().PID, page(node), strings.Join(alerts, ", "))
 		if network.Online(st) {
 			online++
 			if faults == 0 {
@@ -256,7 +281,7 @@ func (l *local) status(ctx context.Context, out io.Writer) error {
 			}
 		}
 	}
-	if err := t.Flush(); err != nil {
+	if err := errors.Join(t.Flush(), l.showPaths(ctx, out)); err != nil {
 		return err
 	}
 	if _, err := fmt.Fprintf(out, "%d of %d nodes are online, %d without alerts\n", online, len(l.numbers()), len(well)); err != nil || len(well) < len(l.numbers()) {
@@ -322,7 +347,7 @@ func (l *local) end(signal syscall.Signal, numbers ...int) int {
 
 // remove deletes the network's files, and the directory unless it has others.
 func (l *local) remove() error {
-	paths := []string{l.path("logmesh"), l.path("logmesh.toml"), l.path("group.key"), l.path("lock")}
+	paths := []string{l.path("logmesh"), l.path("logmesh.toml"), l.path("group.key"), l.path("lock"), l.path("nat")}
 	for _, n := range l.numbers() {
 		paths = append(paths, l.node(n).Dir, l.node(n).Log)
 	}

@@ -84,20 +84,23 @@ func programFlag(cmd *cobra.Command, to *string) {
 
 func (l *local) upCommand() *cobra.Command {
 	var voters int
-	var program string
+	var program, routers string
 	cmd := &cobra.Command{
 		Use:   "up [N] [-- FLAGS…]",
 		Short: "Start a network of N nodes, or the nodes of a network that are stopped",
 		Long: `Start a network of N nodes (default: 5) and wait until all are online with one digest. The nodes
 of an existing network keep their data. Those that are stopped start again, and missing ones are
-added. FLAGS are more flags of "logmesh run" for the nodes that start.`,
+added. FLAGS are more flags of "logmesh run" for the nodes that start.
+
+With --nat, the nodes run in network namespaces that have no link to this machine's network, and
+the paths between them are shown. Commands reach such a node with --data, as root.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			count, flags, err := numberAndFlags(cmd, args)
 			if err != nil {
 				return err
 			}
-			unlock, err := l.open(cmd.Context(), program)
+			unlock, err := l.open(cmd.Context(), program, routers)
 			if err != nil {
 				return err
 			}
@@ -105,6 +108,7 @@ added. FLAGS are more flags of "logmesh run" for the nodes that start.`,
 			if err := l.up(cmd.Context(), count, voters, flags); err != nil {
 				return err
 			}
+			l.settle(cmd.Context())
 			if err := l.status(cmd.Context(), cmd.OutOrStdout()); err != nil && !errors.Is(err, errFailed) {
 				return err // alerts may be left from before the start
 			}
@@ -114,6 +118,7 @@ added. FLAGS are more flags of "logmesh run" for the nodes that start.`,
 		},
 	}
 	programFlag(cmd, &program)
+	natFlag(cmd, &routers)
 	cmd.Flags().IntVar(&voters, "voters", 0, "how many nodes vote (default: 3, or 1 of less than 3)")
 	return cmd
 }
@@ -141,7 +146,8 @@ func (l *local) statusCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the nodes of the network",
-		Long: `Show the process, phase, role, index, digest and address of each node.
+		Long: `Show the process, phase, role, index, digest and address of each node. In a network
+with routers, also show the paths between the nodes.
 
 Exit status 0: all nodes are online, have no alerts and one digest. 1: not so.`,
 		Args: cobra.NoArgs,
@@ -196,8 +202,8 @@ func (l *local) downCommand() *cobra.Command {
 			}
 			defer unlock()
 			cmd.Printf("%d nodes stopped\n", l.end(syscall.SIGTERM, l.numbers()...))
-			if keep {
-				return nil
+			if err := l.closeInternet(); err != nil || keep {
+				return err
 			}
 			return l.remove()
 		},

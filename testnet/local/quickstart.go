@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/logmesh/logmesh/internal/ops/api"
+	"github.com/logmesh/logmesh/testnet/internet"
 	"github.com/logmesh/logmesh/testnet/network"
 )
 
@@ -24,6 +25,7 @@ type quickstart struct {
 	local
 	cmd            *cobra.Command
 	input, program string
+	nat            string
 	nodes          int
 	serveRate      int64
 	keep           bool
@@ -48,6 +50,7 @@ Exit status 0: all nodes have one digest, and the late nodes export the files th
 	f.Int64Var(&q.serveRate, "serve-rate", 8<<20, "bytes a second that each member serves; 0: no limit")
 	f.BoolVar(&q.keep, "keep", false, "keep the temporary directory after success, too")
 	programFlag(q.cmd, &q.program)
+	natFlag(q.cmd, &q.nat)
 	return q.cmd
 }
 
@@ -65,6 +68,15 @@ func (q *quickstart) run(ctx context.Context) (err error) {
 	if q.input, err = filepath.EvalSymlinks(q.input); err != nil {
 		return err
 	}
+	if err := checkNAT(q.nat); err != nil {
+		return err
+	}
+	if q.nat != "" {
+		if q.internet, err = internet.New(); err != nil { // it does not outlive this run
+			return err
+		}
+		defer func() { err = errors.Join(err, q.internet.Close()) }()
+	}
 	work, err := os.MkdirTemp("", "logmesh-quickstart.")
 	if err != nil {
 		return err
@@ -78,7 +90,7 @@ func (q *quickstart) run(ctx context.Context) (err error) {
 		}
 		err = errors.Join(err, os.RemoveAll(work))
 	}()
-	unlock, err := q.open(ctx, q.program)
+	unlock, err := q.open(ctx, q.program, q.nat)
 	if err != nil {
 		return err
 	}
@@ -130,21 +142,25 @@ func (q *quickstart) prove(ctx context.Context, export string) error {
 // catchUp adds an empty node, shows its catch-up, and compares the digests of all nodes.
 func (q *quickstart) catchUp(ctx context.Context, rate string) error {
 	n := len(q.numbers()) + 1
-	node := q.node(n)
-	var ticket string
-	for _, member := range q.running() {
-		ticket = member.Ready().Ticket
+	running := q.running()
+	if len(running) == 0 {
+		return errors.New("all members have ended")
 	}
-	if err := node.Start(ctx, "--join", ticket, "--serve-rate", rate); err != nil {
+	node, err := q.placed(n)
+	if err != nil {
 		return err
 	}
-	q.step("node %d is empty and catches up: http://%s/", n, node.Ready().API)
+	if err := node.Start(ctx, "--join", lowest(running).Ready().Ticket, "--serve-rate", rate); err != nil {
+		return err
+	}
+	q.step("node %d is empty and catches up: %s", n, page(node))
 	if err := q.logmesh(ctx, n, "sync", "--watch"); err != nil {
 		return err
 	}
 	if _, err := node.Until(ctx, network.Whole); err != nil {
 		return err
 	}
+	q.settle(ctx)
 	return q.status(ctx, q.cmd.OutOrStdout())
 }
 
