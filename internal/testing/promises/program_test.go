@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh/internal/testing/longtest"
+	"github.com/logmesh/logmesh/testnet/internet"
 	"github.com/logmesh/logmesh/testnet/network"
 )
 
@@ -22,9 +23,10 @@ const patience = longtest.Patience
 
 // nodes are a group that runs programs of several versions.
 type nodes struct {
-	t   *testing.T
-	dir string
-	all []*node
+	t     *testing.T
+	dir   string
+	all   []*node
+	hosts map[string]*internet.Host // on which the nodes run, by name; nil: on loopback
 }
 
 type node struct {
@@ -36,7 +38,7 @@ type node struct {
 func (g *nodes) start(name, program string, flags ...string) *node {
 	g.t.Helper()
 	n := &node{Node: &network.Node{Program: program, Dir: filepath.Join(g.dir, name), Log: filepath.Join(g.dir, name+".log")}}
-	n.Flags = []string{"--log-format", "text"}
+	n.Flags, n.Host = []string{"--log-format", "text"}, g.hosts[name]
 	ctx, cancel := context.WithTimeout(g.t.Context(), patience)
 	defer cancel()
 	var err error
