@@ -1,6 +1,7 @@
 package testnet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -18,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh/internal/testing/longtest"
+	"github.com/logmesh/logmesh/testnet/internet"
 	"github.com/logmesh/logmesh/testnet/network"
 )
 
@@ -25,6 +27,7 @@ var (
 	minutes = flag.Float64("minutes", 0.25, "how long the chaos test does harm")
 	members = flag.Int("nodes", 3, "nodes of the chaos test")
 	work    = flag.String("work", "", "directory for the data and logs of nodes, deleted after success; none: a temporary one")
+	nat     = flag.Bool("nat", false, "put all nodes of the chaos test but one behind routers")
 	keep    = flag.Bool("keep", false, "keep the directory of -work after success")
 )
 
@@ -34,6 +37,7 @@ const checkLimit = time.Minute
 // chaos is a run of the chaos test and what it found.
 type chaos struct {
 	t       *testing.T
+	seed    uint64
 	nemesis *nemesis
 	clients *clients
 	watch   *watch
@@ -53,31 +57,48 @@ type check struct {
 func TestChaos(t *testing.T) {
 	longtest.Skip(t)
 	t.Parallel()
-	if *seed == 0 {
-		*seed = rand.Uint64()
+	var l *lab
+	if *nat {
+		require.NoError(t, internet.Check(), "-nat")
+		l = openLab(t)
 	}
+	runChaos(t, l)
+}
+
+// N11, N12: the same with one node on a server, and the others in homes whose routers forget and get other addresses.
+func TestNATChaos(t *testing.T) {
+	if *nat || *work != "" {
+		t.Skip("these flags are for TestChaos")
+	}
+	runChaos(t, newLab(t))
+}
+
+// runChaos runs the nodes in the internet of l, or on loopback if l is nil.
+func runChaos(t *testing.T, l *lab) {
+	seed := cmp.Or(*seed, rand.Uint64())
 	t.Cleanup(func() { // last of all: after the nodes have ended, and the disk is unmounted
 		if *work != "" && !*keep && !t.Failed() {
 			require.NoError(t, os.RemoveAll(*work))
 		}
 	})
-	c := &chaos{t: t}
-	c.say("chaos: %v minutes, %d nodes, seed %d", *minutes, *members, *seed)
+	c := &chaos{t: t, seed: seed}
+	c.say("chaos: %v minutes, %d nodes, seed %d", *minutes, *members, seed)
 	var disk *smallDisk
-	m := newMesh(t, *members, func(n *node) {
+	homes := &homes{lab: l, next: seed}
+	m := newMesh(t, *members, homes.place, func(n *node) {
 		n.Flags = append(n.Flags, "--keep-log", "1") // so late members need the state
 		if disk == nil {                             // the first one's
 			disk = newSmallDisk(t, n)
 		}
 	})
-	c.clients = startClients(m.nodes, *seed)
+	c.clients = startClients(m.nodes, seed)
 	defer c.clients.stop()
 	c.watch = newWatch(m)
 	defer c.watch.end()
 	stopped, cancel := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
 	c.nemesis = &nemesis{
-		mesh: m, clients: c.clients, watch: c.watch, size: *members, stopped: stopped.Done(), rng: rand.New(rand.NewPCG(*seed, 1)), say: c.say, disk: disk,
+		mesh: m, clients: c.clients, watch: c.watch, size: *members, stopped: stopped.Done(), rng: rand.New(rand.NewPCG(seed, 1)), say: c.say, disk: disk, server: homes.server,
 		until: time.Now().Add(time.Duration(*minutes * float64(time.Minute))), count: map[string]int{},
 	}
 	defer c.table()
@@ -253,7 +274,7 @@ func (c *chaos) table() {
 		fmt.Fprintf(&out, "%-34s %-6s %s\n", k.name, word, k.found)
 	}
 	if c.t.Failed() {
-		fmt.Fprintf(&out, "\nFAILED; seed %d; logs and data in %s\n", *seed, filepath.Dir(c.nemesis.mesh.nodes[0].Log))
+		fmt.Fprintf(&out, "\nFAILED; seed %d; logs and data in %s\n", c.seed, filepath.Dir(c.nemesis.mesh.nodes[0].Log))
 	}
 	c.say("%s", out.String())
 }

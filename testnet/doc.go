@@ -7,6 +7,10 @@
 //	chaos.sh       runs TestChaos for some minutes
 //	local          the program behind the scripts
 //	network        nodes as processes, for the program and the tests
+//	internet       hosts and routers in network namespaces
+//
+// With --nat, up.sh, quickstart.sh and chaos.sh put all nodes but the first behind routers. The tests whose
+// names begin with TestNAT use routers, too. Both need Linux and root: see docs/contributing.md.
 //
 // Tests cut links inside the node. A proxy between two nodes cannot do it, because peers
 // tell each other their real addresses. A build with the tag chaos takes commands on the
@@ -20,10 +24,11 @@
 // The answer is a line that begins with ok or error. No other build has the flag.
 //
 // The tests name the rows of docs/faults.md that they cover. They listen on free loopback
-// ports, and end only the processes that they started. Flags make them run longer:
+// ports or in namespaces, and end only the processes that they started. Flags make them run longer:
 //
 //	go test ./testnet -run Kill -v -kills 20 -seed 7
 //	go test ./testnet -run Chaos -v -minutes 3 -nodes 5
+//	go test ./testnet -run TestChaos -v -minutes 3 -nodes 5 -nat
 //	go test ./testnet -run Manifest -v -manifest manifests/churn.toml
 //	go test ./testnet -run PartitionHeals -v -parted 70s
 //	go test ./testnet -run PausedLeader -v -paused 10s

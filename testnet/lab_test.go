@@ -13,6 +13,7 @@ import (
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/testing/longtest"
+	"github.com/logmesh/logmesh/status"
 	"github.com/logmesh/logmesh/testnet/internet"
 	"github.com/logmesh/logmesh/testnet/network"
 )
@@ -29,9 +30,10 @@ var (
 // lab is the internet of a test, and the key of the group in it.
 type lab struct {
 	*internet.Internet
-	t     *testing.T
-	key   string         // file of the group key
-	stack internet.Stack // of the hosts and homes that are added next
+	t      *testing.T
+	key    string         // file of the group key
+	stack  internet.Stack // of the hosts and homes that are added next
+	listen []string       // flags of the server of trio
 }
 
 // newLab begins a long, parallel test behind NAT. It skips the test if the machine cannot build an internet.
@@ -50,7 +52,7 @@ func openLab(t *testing.T) *lab {
 	in, err := internet.New()
 	skipUnavailable(t, err)
 	t.Cleanup(func() { require.NoError(t, in.Close()) })
-	return &lab{Internet: in, t: t, key: keyFile(t), stack: internet.IPv4}
+	return &lab{Internet: in, t: t, key: keyFile(t), stack: internet.IPv4, listen: listenBoth}
 }
 
 // skipUnavailable skips the test if err says that the machine lacks something. Other errors fail it.
@@ -143,6 +145,47 @@ func (n *node) reaches(other *node, how string, is func(logmesh.PeerStatus) bool
 func direct(p logmesh.PeerStatus) bool  { return p.Relay == "" }
 func punched(p logmesh.PeerStatus) bool { return p.Relay == "" && p.Punched }
 func relayed(p logmesh.PeerStatus) bool { return p.Relay != "" }
+
+// explained reports whether a path is relayed, and a punch has failed.
+func explained(p logmesh.PeerStatus) bool { return relayed(p) && p.PunchError != "" }
+
+// trio starts a group of three voters: a server, and nodes with flags on two hosts.
+func (l *lab) trio(one, other *internet.Host, flags ...string) (server, a, b *node) {
+	l.t.Helper()
+	server = l.found(l.public("server"), l.listen...)
+	a, b = l.join(server, one, flags...), l.join(server, other, flags...)
+	allVote(server, a, b)
+	return server, a, b
+}
+
+// lead makes the node the leader.
+func (n *node) lead() {
+	n.t.Helper()
+	n.until("leads", func(st logmesh.Status) bool {
+		if st.Role != "leader" {
+			_, _ = n.API().Transfer(n.t.Context(), st.RaftID) // the status shows the result
+		}
+		return st.Role == "leader"
+	})
+}
+
+// command runs a command of the program for the node, and returns its output. It must succeed.
+func (n *node) command(args ...string) string {
+	n.t.Helper()
+	out, exit := run(n.t, append(args, "--data", n.Dir)...)
+	require.Zero(n.t, exit, out)
+	return out
+}
+
+// allWell waits until each node is online and has no alert, but for that of a slow disk, which tests share.
+func allWell(nodes ...*node) {
+	for _, n := range nodes {
+		n.t.Helper()
+		n.until("has no alerts", func(st logmesh.Status) bool {
+			return online(st) && !slices.ContainsFunc(st.Alerts, func(a status.Alert) bool { return a.ID != status.AlertDiskSlow })
+		})
+	}
+}
 
 // allVote waits until each node is online in a group with as many voters as there are nodes.
 func allVote(nodes ...*node) {

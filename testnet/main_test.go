@@ -12,6 +12,10 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	if job := os.Getenv(libraryVariable); job != "" {
+		runLibrary(job)
+		return
+	}
 	longtest.Parallel(8)
 	os.Exit(m.Run())
 }

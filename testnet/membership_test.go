@@ -40,7 +40,7 @@ func (n *nemesis) addMember() {
 func (n *nemesis) removeMember() {
 	m := n.mesh
 	victim := n.some(1)[0]
-	if n.disk != nil && victim == n.disk.node {
+	if victim == n.server || n.disk != nil && victim == n.disk.node {
 		return // it is needed
 	}
 	others := m.others(victim)

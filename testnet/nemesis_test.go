@@ -27,6 +27,7 @@ type nemesis struct {
 	rng     *rand.Rand
 	until   time.Time
 	disk    *smallDisk // nil: there is none
+	server  *node      // the only node that is not behind a router; nil: there are no routers
 	say     func(format string, args ...any)
 
 	count     map[string]int
@@ -54,23 +55,31 @@ const (
 	additions     = "members added"
 	removals      = "members removed"
 	cutRemovals   = "  of these while cut off"
+	forgets       = "routers that forgot"
+	renumbers     = "routers with another address"
+	udpBlocks     = "routers that blocked UDP"
 )
 
-var actionKinds = []string{kill9, killLeader, killEverybody, pauses, restarts, partitions, silent, oneWay, bridges, fullDisks, lostStates, additions, removals, cutRemovals}
+var actionKinds = []string{kill9, killLeader, killEverybody, pauses, restarts, partitions, silent, oneWay, bridges, fullDisks, lostStates, additions, removals, cutRemovals, forgets, renumbers, udpBlocks}
 
 // deck is what happens in about a minute.
 func (n *nemesis) deck() []func() {
-	return []func(){
+	return append(slices.Repeat(n.routerCards(), 2),
 		n.killLeader, n.killLeader, n.killLeader, n.killLeader,
 		n.partition, n.partition, n.partition, n.partition,
 		n.pause, n.pause, n.pause, n.pause,
 		n.killSome, n.killSome, n.killAll,
 		n.restart, n.fillDisk, n.loseState, n.loseState, n.changeMembers, n.changeMembers,
-	}
+	)
 }
 
 // run plays decks until the time is over, and then mends everything.
 func (n *nemesis) run() {
+	began := time.Now()
+	for _, card := range n.routerCards() { // also in a run that is shorter than a deck
+		card()
+	}
+	n.until = n.until.Add(time.Since(began))
 	for n.goesOn() {
 		deck := n.deck()
 		n.rng.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
@@ -187,9 +196,14 @@ func (n *nemesis) killLeader() {
 	n.kill(victim)
 	if well {
 		n.count[killLeader]++
+	}
+	limit := 10 * time.Second
+	if victim == n.server { // without it, the homes may have no path
+		limit = 4 * time.Second
+	} else if well {
 		n.failovers = append(n.failovers, at)
 	}
-	n.written(at+300*time.Millisecond, 10*time.Second)
+	n.written(at+300*time.Millisecond, limit)
 	n.mesh.start(victim)
 }
 
@@ -343,6 +357,9 @@ func (n *nemesis) loseState() {
 // describe is the counts as rows of the table.
 func (n *nemesis) describe() (rows []string) {
 	for _, kind := range actionKinds {
+		if n.server == nil && strings.HasPrefix(kind, "routers") {
+			continue
+		}
 		rows = append(rows, fmt.Sprintf("%-34s %6d", kind, n.count[kind]))
 	}
 	if n.disk == nil {

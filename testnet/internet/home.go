@@ -31,6 +31,7 @@ var Kinds = []Kind{KeepsPorts, RandomPorts, NoUDP, WebOnly, NoFirewall}
 // Its methods are not safe for concurrent use.
 type Home struct {
 	Router *Host // has the home's public addresses
+	Kind   Kind
 
 	stack Stack
 	link  int
@@ -66,7 +67,7 @@ func (in *Internet) Home(name string, kind Kind, stack Stack) (*Home, error) {
 	if !slices.Contains(Kinds, kind) {
 		return nil, fmt.Errorf("there is no router %q; the kinds are %v", kind, Kinds)
 	}
-	h := &Home{Router: &Host{Name: name, in: in}, stack: stack}
+	h := &Home{Router: &Host{Name: name, in: in}, Kind: kind, stack: stack}
 	var err error
 	if h.link, err = in.connect(h.Router, stack, forwarding...); err != nil {
 		return nil, err
