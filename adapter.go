@@ -21,7 +21,7 @@ func (n network) OpenSync(ctx context.Context, to codec.PeerID) (actors.Stream, 
 
 func (n network) Configured() (out []actors.ConfiguredPeer) {
 	for _, c := range n.Group.Configured() {
-		out = append(out, actors.ConfiguredPeer(c))
+		out = append(out, actors.ConfiguredPeer{Addr: c.Addr, Peer: c.Peer, Self: c.Self, Bonded: c.Bonded})
 	}
 	return out
 }

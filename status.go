@@ -116,7 +116,7 @@ func (g *Group) whyNoBond(s Status) string {
 	}
 	for _, c := range g.net.Configured() {
 		if c.Peer == "" {
-			return "nobody answers at " + c.Addr
+			return strings.TrimSuffix("nobody answers at "+c.Addr+": "+c.Why, ": ")
 		}
 	}
 	return "no peer of the group answers yet"

@@ -29,7 +29,12 @@ const foundingSearch = "looking for members of the group before it is founded"
 // tryFounding founds the group if this node has to. Otherwise this node joins as soon as it knows that another one has the
 // group, or founds it. tryFounding returns what this node waits for until then.
 func (r *raftActor) tryFounding() (wait string) {
-	may, wait := mayFound(r.network.Configured())
+	list := r.network.Configured()
+	if len(list) == 0 { // a relay knows only the nodes that run, so several of them could found a group
+		r.log.Warn("this node founds no group, because all configured addresses are of relays: give them with /p2p/ID to the one node that founds")
+		return ""
+	}
+	may, wait := mayFound(list)
 	now := r.sched.Now()
 	if may && r.foundAfter.IsZero() {
 		r.foundAfter = now.Add(foundingWait)

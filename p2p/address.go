@@ -187,6 +187,12 @@ func texts(addrs []ma.Multiaddr) []string {
 	return out
 }
 
+// IsPublic reports whether a multiaddr can be dialled from the internet.
+func IsPublic(s string) bool {
+	addr, err := ma.NewMultiaddr(s)
+	return err == nil && manet.IsPublicAddr(addr)
+}
+
 // Endpoint returns the network (tcp or udp) and the host:port of a multiaddr, for
 // package net. It ignores later parts, such as /quic-v1 and /p2p.
 func Endpoint(s string) (network, addr string, err error) {

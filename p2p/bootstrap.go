@@ -24,6 +24,7 @@ type bootstrapAddr struct {
 	addr   ma.Multiaddr
 	id     peer.ID // empty: nobody has answered there yet
 	search bool    // Config.Peers does not name the id
+	why    string  // why nobody has answered at the address of a WebSocket
 }
 
 // newBootstrap parses Config.Peers.
@@ -34,7 +35,7 @@ func newBootstrap(peers []string) (*bootstrap, error) {
 		if err != nil {
 			return nil, fmt.Errorf("peers: %w", err)
 		}
-		b.list = append(b.list, bootstrapAddr{addr, id, id == ""})
+		b.list = append(b.list, bootstrapAddr{addr: addr, id: id, search: id == ""})
 	}
 	return b, nil
 }
@@ -48,6 +49,16 @@ func (b *bootstrap) peers(self peer.ID) map[peer.ID][]ma.Multiaddr {
 		if a.id != "" && a.id != self {
 			out[a.id] = append(out[a.id], a.addr)
 		}
+	}
+	return out
+}
+
+// ids returns the peer at each address. An id is empty if nobody has answered there yet.
+func (b *bootstrap) ids() (out []peer.ID) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, a := range b.list {
+		out = append(out, a.id)
 	}
 	return out
 }
@@ -90,7 +101,13 @@ func (n *Net) searchPeer(i int, addr ma.Multiaddr, nobody peer.ID) {
 	waits, last := dialBackoff(), peer.ID("")
 	for last != n.id {
 		if last == "" || !n.connected(last) {
-			if id := n.whoAnswers(n.ctx, addr, nobody); id != "" && id != last {
+			id, err := n.identifyAt(n.ctx, addr, nobody)
+			if err != nil && overWebSocket(addr) { // a proxy or a certificate may be at fault
+				n.bootstrap.mu.Lock()
+				n.bootstrap.list[i].why = failureAt(nil, err).about
+				n.bootstrap.mu.Unlock()
+			}
+			if id != "" && id != last {
 				last = id
 				n.log.Debug("a configured peer answers", "addr", addr.String(), "peer", id.String())
 				n.foundPeer(id, n.bootstrap.record(i, id))
@@ -147,16 +164,20 @@ type ConfiguredPeer struct {
 	Peer   codec.PeerID // empty: nobody has answered there yet
 	Self   bool         // this node answers there
 	Bonded bool
+	Why    string // nobody has answered; may be empty
 }
 
-// Configured returns what the group knows about Config.Peers, in their order.
+// Configured returns what the group knows about Config.Peers, in their order. It omits keyless relays.
 func (g *Group) Configured() (out []ConfiguredPeer) {
 	b := g.net.bootstrap
 	b.mu.Lock()
 	list := slices.Clone(b.list)
 	b.mu.Unlock()
 	for _, a := range list {
-		c := ConfiguredPeer{Addr: a.addr.String(), Self: a.id == g.net.id, Bonded: g.linked(a.id, (*link).bonded)}
+		if g.net.passes.last(a.id) != nil || g.net.passes.isRelay(a.id) {
+			continue
+		}
+		c := ConfiguredPeer{Addr: a.addr.String(), Why: a.why, Self: a.id == g.net.id, Bonded: g.linked(a.id, (*link).bonded)}
 		if a.id != "" {
 			c.Peer = encodePeer(a.id)
 		}

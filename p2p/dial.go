@@ -120,13 +120,13 @@ var errRelaysOff = errors.New("it is reached through a relay, and this node uses
 
 func (e *routeError) Error() string { return fmt.Sprintf("through the relay %s: %v", e.relay, e.err) }
 
-// addrsOf returns the announced addresses of a peer, the given ones, and those in Config.Peers.
+// addrsOf returns the announced addresses of a peer, the given ones, those in Config.Peers, and those at keyless relays.
 func (n *Net) addrsOf(p peer.ID, given []ma.Multiaddr) []ma.Multiaddr {
 	var announced []ma.Multiaddr
 	if e, _ := n.nodes.find(p); e != nil {
 		announced = e.addrs
 	}
-	return slices.Concat(announced, given, n.bootstrap.peers(n.id)[p])
+	return slices.Concat(announced, given, n.bootstrap.peers(n.id)[p], n.passes.addrsOf(p))
 }
 
 // namesRelay reports whether a peer announces a relay.
@@ -192,6 +192,9 @@ func (n *Net) circuitDials(p peer.ID, routes []route, take func(transport.Capabl
 			defer cancel()
 			if err := n.connectRelay(ctx, r.relay, r.at); err != nil {
 				return &routeError{r, true, err}
+			}
+			if err := n.passes.show(ctx, r.relay); err != nil {
+				return &routeError{r, false, err}
 			}
 			c, err := n.dialCircuit(ctx, r.relay, p)
 			if err != nil {

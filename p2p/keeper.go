@@ -45,6 +45,9 @@ func (g *Group) keep(l *link) {
 		member := l.member
 		g.mu.Unlock()
 		switch {
+		case g.net.passes.isRelay(l.peer):
+			waits.reset()
+			g.awaitRelay(l)
 		case b != nil:
 			waits.reset()
 			polite = true
@@ -188,7 +191,7 @@ func (g *Group) run(l *link, a *attempt) {
 	addrs := l.addrs
 	g.mu.Unlock()
 	err := g.net.connect(ctx, l.peer, addrs)
-	if err == nil && !g.linked(l.peer, (*link).bonded) {
+	if err == nil && !g.linked(l.peer, (*link).bonded) && !g.net.passes.isRelay(l.peer) {
 		err = g.dialBond(ctx, l.peer)
 	}
 	if err != nil && g.linked(l.peer, (*link).bonded) {

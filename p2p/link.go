@@ -201,7 +201,10 @@ const guideAfter = 5 * time.Second
 // Config.Peers takes part in the group. These members must all state the same log. Their bonds
 // are made again, and Handler.Bonded then calls them bootstrap peers.
 func (g *Group) guide(now time.Time) {
-	if !g.cfg.Log().IsZero() || now.Sub(g.since) < guideAfter {
+	if !g.cfg.Log().IsZero() {
+		return
+	}
+	if only, _ := g.onlyRelays(); !only && now.Sub(g.since) < guideAfter {
 		return
 	}
 	g.mu.Lock()

@@ -180,7 +180,10 @@ func (r *reservations) reserve(x *reservation) {
 	n, p := r.net, x.conn.RemotePeer()
 	ctx, cancel := context.WithTimeout(network.WithNoDial(n.ctx, "reserve"), reserveTime)
 	defer cancel()
-	_, err := client.Reserve(ctx, n.host, peer.AddrInfo{ID: p})
+	err := n.passes.show(ctx, p)
+	if err == nil {
+		_, err = client.Reserve(ctx, n.host, peer.AddrInfo{ID: p})
+	}
 	r.mu.Lock()
 	news := x.held != (err == nil)
 	x.held, x.refused = err == nil, err != nil
@@ -233,6 +236,17 @@ func (g *Group) relayedAddrs() map[peer.ID][]ma.Multiaddr {
 		}
 	}
 	return out
+}
+
+// answered reports whether the best relays have granted or refused a reservation.
+func (r *reservations) answered() bool {
+	candidates := r.candidates()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !slices.ContainsFunc(candidates[:min(len(candidates), maxRelays)], func(c network.Conn) bool {
+		x := r.all[c.ID()]
+		return x == nil || !x.held && !x.refused
+	})
 }
 
 // held returns the connections to the relays at which this node has a reservation.
