@@ -32,6 +32,10 @@ var norun = map[string]map[string]string{
 		"logmesh recover --data DIR --i": "the same",
 		"mv node2 node2.old":             "the same",
 	},
+	"docs/relay.md": {
+		"logmesh relay --listen": "it needs nginx and a name: testnet/nat_relay_test.go has them",
+		"export HTTPS_PROXY":     "the same, and a proxy",
+	},
 	"docs/tour.md": {
 		"git clone": "the test has built it, from the checkout in which it stands",
 	},

@@ -19,7 +19,8 @@
 //	```go file=NAME     a file of that name is written, as it stands. Other languages too
 //
 // All other blocks are not run. In a command, logmesh1:… stands for the ticket that a node
-// printed last.
+// printed last. Likewise lmpass_… stands for a pass, and /ip4/203.0.113.7/tcp/4001/p2p/12D3KooW… for
+// the address of a relay.
 //
 // Sessions can run at the same time. Nodes use a free port for their API unless the
 // command names one. HOME and the XDG directories are in the session's directory. Commands

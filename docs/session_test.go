@@ -65,6 +65,9 @@ func newSession(t *testing.T, bin string, checkout bool) *session {
 		"HOME="+hidden, "XDG_DATA_HOME="+filepath.Join(hidden, "data"), "XDG_CONFIG_HOME="+filepath.Join(hidden, "config"),
 		"XDG_STATE_HOME="+filepath.Join(hidden, "state"),
 		"NO_COLOR=1", "LOGMESH_HTTP=127.0.0.1:0")
+	if strings.HasSuffix(t.Name(), "/relay.md") { // a relay would take a port of all interfaces
+		s.env = append(s.env, "LOGMESH_LISTEN=/ip4/127.0.0.1/tcp/0")
+	}
 	t.Cleanup(s.close)
 	return s
 }
@@ -107,7 +110,7 @@ func (s *session) run(b fence) {
 	s.t.Helper()
 	sh := s.shell(b.terminal)
 	sh.interrupt(s.t)
-	sh.start(s.t, s.env, s.ticket(b.text))
+	sh.start(s.t, s.env, s.fill(b.text))
 	s.last = sh
 	if b.terminal != "" {
 		return
@@ -116,24 +119,25 @@ func (s *session) run(b fence) {
 	require.NoError(s.t, err, "line %d:\n%s\nsaid:\n%s\n%s", b.line, b.text, sh.output(), s.others(sh))
 }
 
-var (
-	ticketText = regexp.MustCompile(`logmesh1:[A-Za-z0-9_-]{20,}`)
-	ticketHere = "logmesh1:…"
-)
+// placeholders has what a command may have in place of a text that was printed before. The first group matches the text.
+var placeholders = map[string]*regexp.Regexp{
+	"logmesh1:…": regexp.MustCompile(`(logmesh1:[A-Za-z0-9_-]{20,})`),
+	"lmpass_…":   regexp.MustCompile(`(lmpass_[0-9a-f]+)`),
+	"/ip4/203.0.113.7/tcp/4001/p2p/12D3KooW…": regexp.MustCompile(`join with .* --join (/\S+)`),
+}
 
-// ticket puts the ticket that was printed last in the place of logmesh1:….
-func (s *session) ticket(script string) string {
+// fill replaces each placeholder by the text that was printed last.
+func (s *session) fill(script string) string {
 	s.t.Helper()
-	if !strings.Contains(script, ticketHere) {
-		return script
-	}
-	for _, sh := range slices.Backward(s.said) {
-		if all := ticketText.FindAllString(sh.output(), -1); len(all) > 0 {
-			return strings.ReplaceAll(script, ticketHere, all[len(all)-1])
+	for placeholder, text := range placeholders {
+		for _, sh := range slices.Backward(s.said) {
+			if all := text.FindAllStringSubmatch(sh.output(), -1); len(all) > 0 {
+				script = strings.ReplaceAll(script, placeholder, all[len(all)-1][1])
+			}
 		}
+		require.NotContains(s.t, script, placeholder, "nothing of the kind was printed before")
 	}
-	require.Fail(s.t, "no ticket was printed before "+script)
-	return ""
+	return script
 }
 
 // expect waits until the last block's shell has printed a text.

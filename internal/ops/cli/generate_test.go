@@ -111,7 +111,7 @@ func scopeCell(scope config.Scope) string {
 	for _, k := range []struct {
 		scope config.Scope
 		name  string
-	}{{forRun, "run"}, {forClient, "those that ask a node"}, {forDir, "recover"}} {
+	}{{forRun, "run"}, {forClient, "those that ask a node"}, {forDir, "recover"}, {forRelay, "relay"}} {
 		if scope&k.scope != 0 {
 			kinds = append(kinds, k.name)
 		}

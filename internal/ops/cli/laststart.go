@@ -93,16 +93,16 @@ func samePlaces(listen, listened []string) []string {
 	return listened
 }
 
-// recall completes the settings with those of the last start. file is the configuration file of this start.
-func (a *app) recall(file string) error {
-	dir, err := a.dataPath()
+// recall completes the settings in a scope with those of the last start in data. file is the configuration file of this start.
+func (a *app) recall(file string, scope config.Scope, data func() (string, error)) error {
+	dir, err := data()
 	if err != nil {
 		return nil //nolint:nilerr // plan reports it
 	}
 	a.last = readLastStart(dir)
 	a.last.bare = file == "" || absolute(dir, a.last.Config) != file // else its lines were removed on purpose
 	for _, s := range a.table().Settings {
-		if s.Scope&forRun == 0 || s.Name == "data" || !s.Given() {
+		if s.Scope&scope == 0 || s.Name == "data" || !s.Given() {
 			continue
 		}
 		a.last.bare = false

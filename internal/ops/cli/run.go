@@ -56,6 +56,8 @@ type runFlags struct {
 	httpPrefix                           string
 	httpHosts, httpOrigins               []string
 	chaos                                chaosFlags
+	passes                               []string // of `relay`, which shares some of the others
+	passFile                             string
 }
 
 func (a *app) runCommand() *cobra.Command {
