@@ -212,13 +212,13 @@ func TestWhyARelayDoesNotLead(t *testing.T) {
 func TestFullLineIsNoDeadPath(t *testing.T) {
 	inWorld(t, func(w *world) {
 		p := w.server(nil)
-		w.link.Up = 2 * Mbit
+		w.link.Down = Mbit / 2
 		a, b := w.homes(p)
 		w.configure(false, p, a, b)
 		w.within(5*time.Second, "a bond through the server", through(p, a, b))
 		s, err := a.group.OpenSync(w.t.Context(), b.net.ID())
 		require.NoError(t, err)
-		const size = 3 << 20
+		const size = 400 << 10
 		go func() {
 			_, _ = s.Write(make([]byte, size)) // the count below shows an error
 			_ = s.Close()
