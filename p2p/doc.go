@@ -44,6 +44,13 @@
 // peers discover each other, the one with the smaller id dials first. TCP is tried
 // before QUIC, over which a stream is slower.
 //
+// # Nodes behind NAT
+//
+// Each node relays for the peers of its groups (relay.go), and reserves at peers that it has dialled (reservations.go).
+// dial.go tries relays beside the direct addresses. paths.go then keeps the node on the best connection to each peer: it
+// starts punches (punch.go), moves streams from relayed connections to direct ones, and replaces dead connections. None of
+// this happens over loopback.
+//
 // # Silent peers
 //
 // A connection can outlive the process at its other end. So a node pings the peers from which
