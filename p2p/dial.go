@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 	madns "github.com/multiformats/go-multiaddr-dns"
+	manet "github.com/multiformats/go-multiaddr/net"
 )
 
 const (
@@ -23,8 +24,9 @@ const (
 	// guessDelay is the head start of direct addresses if nothing suggests a NAT. QUIC has its turn within it.
 	guessDelay = quicDelay + time.Second
 	// circuitTime bounds the dial of a circuit, beside twenty round trips to its relay.
-	circuitTime = 3 * time.Second
-	maxResolved = 4 // addresses of one DNS name
+	circuitTime   = 3 * time.Second
+	maxResolved   = 4 // addresses of one DNS name
+	maxPlainAddrs = 6 // of each transport in dialPlainly
 )
 
 // connect makes a connection if there is none. It tries relays while the direct addresses do not answer, and once more
@@ -238,6 +240,28 @@ func (n *Net) addrDials(p peer.ID, addrs []ma.Multiaddr, take func(transport.Cap
 		})
 	}
 	return dials
+}
+
+// dialPlainly dials some direct addresses of a connected peer, those of TCP first, but not those in except. It leaves out
+// QUIC for a hidden peer, which would be a punch by accident.
+func (n *Net) dialPlainly(ctx context.Context, p peer.ID, except []ma.Multiaddr, take func(transport.CapableConn) error) error {
+	hidden := n.namesRelay(p)
+	var addrs []ma.Multiaddr
+	for _, addr := range directAddrs(slices.Concat(n.addrsOf(p, nil), n.host.Peerstore().Addrs(p))) {
+		if useless := manet.IsIPLoopback(addr) || hidden && isQUIC(addr); !useless && !ma.Contains(addrs, addr) && !ma.Contains(except, addr) {
+			addrs = append(addrs, addr)
+		}
+	}
+	if !n.isKnown(p) {
+		addrs = someAddrs(addrs, 0)
+	}
+	over := func(quic bool) dial {
+		some := slices.DeleteFunc(slices.Clone(addrs), func(a ma.Multiaddr) bool { return isQUIC(a) != quic })
+		return func(ctx context.Context) error {
+			return firstOf(ctx, checkEvery/8, n.addrDials(p, some[:min(len(some), maxPlainAddrs)], take))
+		}
+	}
+	return firstOf(ctx, quicDelay/2, []dial{over(false), over(true)})
 }
 
 // dialAt makes a connection that the host does not know. It tries the addresses of a DNS name one after the other.

@@ -206,7 +206,8 @@ func (ps *paths) closeDead(p peer.ID, conns []network.Conn) {
 
 var errAnswersAgain = errors.New("the peer answers again")
 
-// dialBeside dials a silent peer where this node has dialled it before, and through relays, until ctx ends.
+// dialBeside dials a silent peer until ctx ends: where this node has dialled it before, and then through relays. It dials the
+// peer's other addresses meanwhile, because this node may be the one that has moved.
 func (ps *paths) dialBeside(ctx context.Context, p peer.ID) {
 	n := ps.net
 	silent := n.host.Network().ConnsToPeer(p)
@@ -228,16 +229,19 @@ func (ps *paths) dialBeside(ctx context.Context, p peer.ID) {
 		if n.liveness.busy() && n.nodes.count() > crowd || !n.isKnown(p) && !slices.ContainsFunc(conns, carriesMesh) {
 			continue
 		}
-		var dials []dial
+		var dialled []ma.Multiaddr
 		for _, c := range conns {
 			if directConn(c) && directionOf(c) == network.DirOutbound && !ps.punched(c) {
-				dials = n.addrDials(p, []ma.Multiaddr{c.RemoteMultiaddr()}, take)
+				dialled = []ma.Multiaddr{c.RemoteMultiaddr()}
 			}
 		}
 		routes := slices.DeleteFunc(n.guessRoutes(p, n.routesTo(p, nil)), func(r route) bool { return n.liveness.silent(r.relay) })
-		dials = append(dials, n.circuitDials(p, routes, take)...)
+		dials := slices.Concat(n.addrDials(p, dialled, take), n.circuitDials(p, routes, take))
 		attempt, cancel := context.WithTimeout(ctx, circuitTime+20*n.liveness.roundTrip(p))
-		err := firstOf(attempt, 3*relayDelay, dials)
+		err := firstOf(attempt, relayDelay, []dial{
+			func(ctx context.Context) error { return firstOf(ctx, 3*relayDelay, dials) },
+			func(ctx context.Context) error { return n.dialPlainly(ctx, p, dialled, take) },
+		})
 		if cancel(); err == nil {
 			sleep(ctx, dialTimeout) // the next check ends ctx
 		}
