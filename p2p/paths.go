@@ -248,28 +248,40 @@ func (ps *paths) dialBeside(ctx context.Context, p peer.ID) {
 	}
 }
 
-// leaveRelay supersedes the relayed connections to a peer, and closes each when it is unused. It goes on until ctx ends.
+// leaveRelay supersedes the relayed connections to a peer while a direct one answers, and closes each when it is unused. It
+// goes on until ctx ends.
 func (ps *paths) leaveRelay(ctx context.Context, p peer.ID) {
 	n := ps.net
-	unused := map[network.Conn]bool{} // at the last check; the peer may have opened a stream just then
-	for verified := false; ; {
+	var verified network.Conn
+	used := map[network.Conn]time.Time{} // when a stream was last seen; the peer may be opening one
+	for sleep(ctx, checkEvery/2) {
 		conns := n.host.Network().ConnsToPeer(p)
-		if i := slices.IndexFunc(conns, directConn); i >= 0 {
-			verified = verified || !slices.ContainsFunc(n.openGroups(), func(g *Group) bool { return !g.leadsToBond(conns[i]) })
-			for _, c := range slices.DeleteFunc(conns, func(c network.Conn) bool { return directConn(c) || !verified }) {
-				ps.supersede(c)
-				idle := !slices.ContainsFunc(c.GetStreams(), pinsConn)
-				if idle && unused[c] {
-					n.log.Debug("a relayed connection is no longer needed", "peer", p.String(), "addr", c.RemoteMultiaddr().String())
-					_ = c.Close()
-				}
-				unused[c] = idle
+		i := slices.IndexFunc(conns, func(c network.Conn) bool { return directConn(c) && ps.answers(c) })
+		if i < 0 {
+			continue
+		}
+		if conns[i] != verified && slices.ContainsFunc(n.openGroups(), func(g *Group) bool { return !g.leadsToBond(conns[i]) }) {
+			sleep(ctx, maintainEvery)
+			continue
+		}
+		verified = conns[i]
+		for _, c := range slices.DeleteFunc(conns, directConn) {
+			ps.supersede(c)
+			if used[c].IsZero() || slices.ContainsFunc(c.GetStreams(), pinsConn) {
+				used[c] = time.Now()
+			} else if time.Since(used[c]) > checkEvery+n.liveness.roundTrip(p) {
+				n.log.Debug("a relayed connection is no longer needed", "peer", p.String(), "addr", c.RemoteMultiaddr().String())
+				_ = c.Close()
 			}
 		}
-		if !sleep(ctx, checkEvery) {
-			return
-		}
 	}
+}
+
+// answers reports whether the last check has found a sign of life on a connection.
+func (ps *paths) answers(c network.Conn) bool {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return ps.of(c).heard
 }
 
 func (ps *paths) supersede(c network.Conn) {

@@ -48,7 +48,7 @@ type site struct {
 	progress []codec.Index
 }
 
-func inWorld(t *testing.T, f func(*world)) {
+func inWorld(t *testing.T, f func(*testing.T, *world)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, net: New(40 * time.Millisecond), link: Link{Up: 100 * Mbit, Down: 100 * Mbit}}
@@ -59,7 +59,7 @@ func inWorld(t *testing.T, f func(*world)) {
 			w.net.Close()
 			time.Sleep(time.Minute) // timers of libp2p
 		})
-		f(w)
+		f(t, w)
 	})
 }
 

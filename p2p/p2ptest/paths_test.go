@@ -1,6 +1,7 @@
 package p2ptest
 
 import (
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/mesh"
 	"github.com/logmesh/logmesh/p2p"
 	"github.com/logmesh/logmesh/status"
 )
@@ -16,7 +18,7 @@ import (
 // These tests are of package p2p's relays and paths. They are here because they need the simulated network.
 
 func TestRelayedPeersGoDirect(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inWorld(t, func(t *testing.T, w *world) {
 		p := w.server(nil)
 		a, b := w.homes(p)
 		w.configure(false, p, a, b)
@@ -49,14 +51,14 @@ func TestRelayedPeersGoDirect(t *testing.T) {
 
 // Raft messages and a running call lose nothing when a direct connection replaces a relayed one.
 func TestMoveLosesNothing(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inWorld(t, func(t *testing.T, w *world) {
 		p := w.server(nil)
 		a, b := w.homes(p)
 		w.configure(false, p, a, b)
 		w.within(5*time.Second, "a bond through the server", through(p, a, b))
 		called := make(chan error)
 		go func() {
-			_, err := a.group.Call(w.t.Context(), b.net.ID(), &codec.Members{})
+			_, err := a.group.Call(t.Context(), b.net.ID(), &codec.Members{})
 			called <- err
 		}()
 		a.firewall.Block()
@@ -80,7 +82,7 @@ func TestMoveLosesNothing(t *testing.T) {
 
 // The server is not in the group's topic, so gossip has only the stream between the homes.
 func TestGossipOutlastsFiftyChanges(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inWorld(t, func(t *testing.T, w *world) {
 		p := w.server(func(c *p2p.Config) { c.Relay = p2p.RelayAll })
 		require.NoError(t, p.group.Close())
 		a, b := w.homes(p)
@@ -94,7 +96,7 @@ func TestGossipOutlastsFiftyChanges(t *testing.T) {
 				w.within(10*time.Second, "direct", func() bool { return through(nil, a, b)() && p.net.Counts().Relay.Circuits == 0 })
 			} else {
 				a.firewall.Block(b.place)
-				w.within(5*time.Second, "relayed", through(p, a, b))
+				w.within(5*time.Second, "relayed", func() bool { return through(p, a, b)() && a.net.Counts().Relay.Peers+b.net.Counts().Relay.Peers == 2 })
 			}
 			time.Sleep(500 * time.Millisecond)
 			require.NoError(t, a.group.Broadcast(codec.AvailabilityRequest{Nonce: change}))
@@ -105,8 +107,27 @@ func TestGossipOutlastsFiftyChanges(t *testing.T) {
 	})
 }
 
+// Programs without a group have no bond by which to check a direct connection. A dead one must not push out its successor.
+func TestDeadPathWithoutAGroup(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.server(func(c *p2p.Config) { c.Relay = p2p.RelayAll })
+		a, b := w.home(nil, p), w.home(nil, p)
+		for _, s := range w.nodes {
+			require.NoError(t, s.group.Close())
+		}
+		_, err := b.net.Mesh().Listen("function/wait", func(_ mesh.Peer, c io.ReadWriteCloser) { _, _ = io.Copy(io.Discard, c) })
+		require.NoError(t, err)
+		w.within(15*time.Second, "direct", func() bool { return a.path(b).Peer != "" && a.path(b).Relay == "" && p.net.Counts().Relay.Circuits == 0 })
+		c, err := a.net.Mesh().Dial(t.Context(), b.net.ID(), "function/wait")
+		require.NoError(t, err)
+		defer c.Close()
+		a.firewall.Block(b.place)
+		w.within(5*time.Second, "relayed", func() bool { return a.net.Counts().Relay.Peers == 1 })
+	})
+}
+
 func TestRelayHangs(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inWorld(t, func(t *testing.T, w *world) {
 		p := w.server(nil)
 		q := w.server(nil, p)
 		a, b := w.homes(p, q)
@@ -124,7 +145,7 @@ func TestRelayHangs(t *testing.T) {
 
 // A server that comes late reaches the homes through the first one. They must dial it all the same.
 func TestLateServerBecomesARelay(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inWorld(t, func(t *testing.T, w *world) {
 		p := w.server(nil)
 		a, b := w.homes(p)
 		w.configure(false, p, a, b)
@@ -141,7 +162,7 @@ func TestLateServerBecomesARelay(t *testing.T) {
 }
 
 func TestRelayChecksRights(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inWorld(t, func(t *testing.T, w *world) {
 		p := w.server(nil)
 		a, guest := w.homes(p)
 		w.configure(true, p, a)
@@ -170,7 +191,7 @@ func TestRelayChecksRights(t *testing.T) {
 
 func TestRelayOff(t *testing.T) {
 	off := func(c *p2p.Config) { c.Relay = p2p.RelayOff }
-	inWorld(t, func(w *world) {
+	inWorld(t, func(t *testing.T, w *world) {
 		p := w.server(off)
 		a, b := w.homes(p)
 		w.configure(false, p, a, b)
@@ -187,7 +208,7 @@ func TestRelayOff(t *testing.T) {
 }
 
 func TestWhyARelayDoesNotLead(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inWorld(t, func(t *testing.T, w *world) {
 		p := w.server(nil)
 		gone := w.home(nil, p)
 		w.configure(false, p, gone)
@@ -210,13 +231,13 @@ func TestWhyARelayDoesNotLead(t *testing.T) {
 
 // On a slow line the pings of a sender wait for seconds behind its data. Its connection is not dead.
 func TestFullLineIsNoDeadPath(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inWorld(t, func(t *testing.T, w *world) {
 		p := w.server(nil)
 		w.link.Down = Mbit / 2
 		a, b := w.homes(p)
 		w.configure(false, p, a, b)
 		w.within(5*time.Second, "a bond through the server", through(p, a, b))
-		s, err := a.group.OpenSync(w.t.Context(), b.net.ID())
+		s, err := a.group.OpenSync(t.Context(), b.net.ID())
 		require.NoError(t, err)
 		const size = 400 << 10
 		go func() {
