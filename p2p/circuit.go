@@ -43,6 +43,12 @@ func relayOf(addr ma.Multiaddr) (relay peer.ID, at ma.Multiaddr) {
 	return relay, at
 }
 
+// relayOfConn returns the relay of a connection, or an empty id.
+func relayOfConn(c network.Conn) peer.ID {
+	relay, _ := relayOf(c.RemoteMultiaddr())
+	return relay
+}
+
 // throughRelay returns the address that leads through a relay. at is the relay's own address, or nil.
 func throughRelay(relay peer.ID, at ma.Multiaddr) ma.Multiaddr {
 	return slices.Concat(at, ma.StringCast("/p2p/"+relay.String()), circuitAddr)

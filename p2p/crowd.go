@@ -36,6 +36,9 @@ func isPlain(m *codec.Announcement) bool {
 	return len(m.Tags)+len(m.Services) == 0 && !slices.ContainsFunc(m.Groups, offers)
 }
 
+// overloaded reports whether this node has too much work in a crowd. More dials would add to it.
+func (n *Net) overloaded() bool { return n.liveness.busy() && n.nodes.count() > crowd }
+
 // relaysInCrowd reports whether this node votes, or takes part in no group.
 func (n *Net) relaysInCrowd() bool {
 	groups := n.openGroups()

@@ -151,13 +151,9 @@ func (n *Net) routesTo(p peer.ID, given []ma.Multiaddr) []route {
 			continue
 		}
 		seen[relay] = true
-		known := n.isKnown(p) && len(at) > 0
-		if known && len(near)+len(far) < maxRelays {
-			n.relays.vouch(relay, at)
-		}
 		if n.relays.reaches(relay) {
 			near = append(near, route{relay: relay, at: at})
-		} else if known {
+		} else if n.isKnown(p) && len(at) > 0 {
 			far = append(far, route{relay: relay, at: at})
 		}
 	}
@@ -192,6 +188,7 @@ func (n *Net) circuitDials(p peer.ID, routes []route, take func(transport.Capabl
 		dials = append(dials, func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, circuitTime+20*n.liveness.roundTrip(r.relay))
 			defer cancel()
+			n.relays.vouch(r)
 			if err := n.connectRelay(ctx, r.relay, r.at); err != nil {
 				return &routeError{r, true, err}
 			}

@@ -271,7 +271,8 @@ func (n *Net) connectPeers() {
 		}
 		if round%3 == 0 && n.needsConnections() && len(n.dials) < strangeDials/2 {
 			for p := range n.nodes.all() { // in random order
-				if !n.connected(p) {
+				// In a crowd, circuits to acquaintances would only load the relays.
+				if !n.connected(p) && (n.nodes.count() <= crowd || !n.namesRelay(p)) {
 					dial(p)
 					break
 				}

@@ -175,7 +175,7 @@ func (ps *paths) closeDead(p peer.ID, conns []network.Conn) {
 	pinged := len(conns) > 1 || n.liveness.awaited(p)
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	answers := false
+	var answering []network.Conn
 	for _, c := range conns {
 		x, signs := ps.of(c), signsOf(c)
 		if x.heard, x.signs = signs > x.signs, signs; x.heard {
@@ -183,7 +183,9 @@ func (ps *paths) closeDead(p peer.ID, conns []network.Conn) {
 		} else if pinged {
 			x.missed++
 		}
-		answers = answers || x.missed <= 1+trips
+		if x.missed <= 1+trips {
+			answering = append(answering, c)
+		}
 	}
 	if len(conns) == 1 {
 		return
@@ -194,7 +196,7 @@ func (ps *paths) closeDead(p peer.ID, conns []network.Conn) {
 			continue
 		}
 		n.pingOnce(c)
-		if x.beside++; !answers {
+		if x.beside++; !slices.ContainsFunc(answering, func(other network.Conn) bool { return !sameRelay(c, other) }) {
 			x.beside = 0
 		}
 		if x.missed > maxMissed+trips && x.beside > minBeside+trips {
@@ -203,6 +205,10 @@ func (ps *paths) closeDead(p peer.ID, conns []network.Conn) {
 		}
 	}
 }
+
+// sameRelay reports whether one relay carries two connections. They then share their whole way, so one is no spare for the other. If that
+// way is dead, the relay ends the circuit when the peer is back.
+func sameRelay(a, b network.Conn) bool { return relayedConn(a) && relayOfConn(a) == relayOfConn(b) }
 
 var errAnswersAgain = errors.New("the peer answers again")
 
@@ -226,7 +232,7 @@ func (ps *paths) dialBeside(ctx context.Context, p peer.ID) {
 	}
 	for waits := (backoff{first: relayDelay, most: 2 * time.Second}); sleep(ctx, time.Millisecond); sleep(ctx, waits.wait()) {
 		conns := n.host.Network().ConnsToPeer(p)
-		if n.liveness.busy() && n.nodes.count() > crowd || !n.isKnown(p) && !slices.ContainsFunc(conns, carriesMesh) {
+		if n.overloaded() || !n.isKnown(p) && !slices.ContainsFunc(conns, carriesMesh) {
 			continue
 		}
 		var dialled []ma.Multiaddr
@@ -235,7 +241,9 @@ func (ps *paths) dialBeside(ctx context.Context, p peer.ID) {
 				dialled = []ma.Multiaddr{c.RemoteMultiaddr()}
 			}
 		}
-		routes := slices.DeleteFunc(n.guessRoutes(p, n.routesTo(p, nil)), func(r route) bool { return n.liveness.silent(r.relay) })
+		routes := slices.DeleteFunc(n.guessRoutes(p, n.routesTo(p, nil)), func(r route) bool {
+			return n.liveness.silent(r.relay) || slices.ContainsFunc(conns, func(c network.Conn) bool { return relayOfConn(c) == r.relay })
+		})
 		dials := slices.Concat(n.addrDials(p, dialled, take), n.circuitDials(p, routes, take))
 		attempt, cancel := context.WithTimeout(ctx, circuitTime+20*n.liveness.roundTrip(p))
 		err := firstOf(attempt, relayDelay, []dial{

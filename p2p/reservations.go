@@ -64,9 +64,10 @@ func (r *reservations) trusts(p peer.ID) bool {
 	return vouched || r.net.isKnown(p)
 }
 
-// vouch records a relay that a known peer names.
-func (r *reservations) vouch(relay peer.ID, at ma.Multiaddr) {
-	if r.net.isKnown(relay) {
+// vouch records the relay of a route. routesTo has only relays that this node trusts already, or that a known peer names.
+func (r *reservations) vouch(to route) {
+	relay := to.relay
+	if len(to.at) == 0 || r.net.isKnown(relay) || r.reaches(relay) {
 		return
 	}
 	r.mu.Lock()
@@ -75,7 +76,7 @@ func (r *reservations) vouch(relay peer.ID, at ma.Multiaddr) {
 		maps.DeleteFunc(r.vouched, func(p peer.ID, _ ma.Multiaddr) bool { return !r.net.connected(p) })
 	}
 	if _, ok := r.vouched[relay]; ok || len(r.vouched) < maxVouched {
-		r.vouched[relay] = at
+		r.vouched[relay] = to.at
 	}
 }
 
@@ -210,7 +211,9 @@ func (r *reservations) search() {
 	n := r.net
 	for _, g := range n.openGroups() {
 		for p, addrs := range g.relayedAddrs() {
-			n.routesTo(p, addrs) // it vouches for the relays
+			for _, to := range n.routesTo(p, addrs) {
+				r.vouch(to)
+			}
 		}
 	}
 	r.mu.Lock()

@@ -194,7 +194,7 @@ func (f *finder) meet(ctx context.Context, a peer.AddrInfo) bool {
 	if len(at) == 0 || relay == n.id || !f.reaches(relay) && n.whoAnswers(ctx, at, nobody) != relay {
 		return false
 	}
-	n.relays.vouch(relay, at)
+	n.relays.vouch(route{relay: relay, at: at})
 	// The relay may be a member that does not use the DHT. It relays only after a bond.
 	member := f.bond(ctx, peer.AddrInfo{ID: relay, Addrs: []ma.Multiaddr{at}})
 	return f.bond(ctx, a) || member
