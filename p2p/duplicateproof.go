@@ -63,10 +63,10 @@ func (n *Net) serveChallenge(s network.Stream) network.StreamErrorCode {
 	defer n.known.leave(p)
 	refused := n.lines.refusedOn(s.Conn())
 	if refused != nil {
-		if !refused.asking.TryRLock() {
+		if !refused.enter() {
 			return codeClosed
 		}
-		defer refused.asking.RUnlock()
+		defer refused.challenges.Done()
 	}
 	_ = s.SetDeadline(time.Now().Add(challengeTime))
 	var challenge codec.Challenge
@@ -126,7 +126,7 @@ func (n *Net) place() string {
 	var outer []string
 	for p, r := range n.reports.all() {
 		isOwn := func(a ma.Multiaddr) bool { ip, _ := addrIP(a); return ip == r.observed }
-		if r.observed.IsValid() && !r.observed.IsLoopback() && n.isKnown(p) && !slices.ContainsFunc(own, isOwn) {
+		if r.observed.IsValid() && !r.observed.IsLoopback() && n.relays.trusts(p) && !slices.ContainsFunc(own, isOwn) {
 			outer = append(outer, r.observed.String())
 		}
 	}
