@@ -9,7 +9,9 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
+	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/status"
 )
 
@@ -120,6 +122,13 @@ func (f *finder) addrs() (out []string) {
 			out = append(out, a.Addr)
 		}
 	}
+	// libp2p reads the interfaces only once a minute. The list is empty if they cannot be read.
+	present, _ := manet.ResolveUnspecifiedAddresses(f.g.net.host.Network().ListenAddresses(), nil)
+	for _, addr := range directAddrs(present) {
+		if ip, _ := addrIP(addr); ip.IsGlobalUnicast() && !slices.Contains(out, addr.String()) && len(out) < codec.MaxAddrs {
+			out = append(out, addr.String())
+		}
+	}
 	return out
 }
 
@@ -138,22 +147,24 @@ func (p publication) covers(next publication) bool {
 // publishLoop publishes at the start, when the node has a new address or key, and every republishEvery. A node that is
 // no member yet publishes too: the members may be unable to take a connection, and then dial it.
 func (f *finder) publishLoop() {
-	var last publication // zero: the DHT may lack the node
-	waits := publishBackoff()
-	for pause := time.Duration(0); sleep(f.g.ctx, pause); {
-		pause = lookInterval
+	var (
+		last  publication
+		retry time.Time // zero: the last visit has succeeded
+		waits = publishBackoff()
+	)
+	for pause := time.Duration(0); sleep(f.g.ctx, pause); pause = lookInterval {
 		next := publication{f.addrs(), f.secrets(), time.Now()}
 		select {
 		case <-f.again:
 		default:
-			if last.covers(next) {
+			if last.covers(next) && (retry.IsZero() || next.at.Before(retry)) {
 				continue
 			}
 		}
 		err := f.publish(next.secrets, next.addrs)
 		f.report(&f.publishErr, err)
-		if last = next; err != nil {
-			last, pause = publication{}, waits.wait()
+		if last, retry = next, (time.Time{}); err != nil {
+			retry = time.Now().Add(waits.wait())
 		} else {
 			waits.reset()
 		}

@@ -90,6 +90,7 @@ func (p *searchPlan) due(l lack, now time.Time) bool {
 func (f *finder) searchLoop() {
 	plan := searchPlan{last: lack{group: true}}
 	plan.waits = plan.last.backoff()
+	var addrs []string
 	for pause := time.Duration(0); sleep(f.g.ctx, pause); pause = lookInterval {
 		l := f.g.lack()
 		f.mu.Lock()
@@ -97,6 +98,12 @@ func (f *finder) searchLoop() {
 			f.searchErr = nil
 		}
 		f.mu.Unlock()
+		if l.any() {
+			before := addrs
+			if addrs = f.addrs(); before != nil && !subset(addrs, before) {
+				plan.last = lack{} // the backoff restarts, because the node may be back on the network
+			}
+		}
 		if plan.due(l, time.Now()) {
 			f.meetAll(f.search())
 			plan.next = time.Now().Add(plan.waits.wait())
@@ -209,7 +216,7 @@ func (f *finder) bond(ctx context.Context, a peer.AddrInfo) bool {
 	}
 	if !f.reaches(a.ID) {
 		g.heardOf(a.ID, a.Addrs) // its keeper goes on
-		if g.net.connect(ctx, a.ID, a.Addrs) != nil {
+		if f.connect(ctx, a) != nil {
 			return false
 		}
 	}
@@ -225,4 +232,16 @@ func (f *finder) bond(ctx context.Context, a peer.AddrInfo) bool {
 	g.mu.Unlock()
 	_, err := g.ensure(g.ctx, a.ID)
 	return err == nil && g.awaitBond(a.ID) != nil
+}
+
+// connect connects to a node, also beside a silent connection: one to an old address lasts half a minute.
+func (f *finder) connect(ctx context.Context, a peer.AddrInfo) error {
+	n := f.g.net
+	if !n.connected(a.ID) || !n.liveness.silent(a.ID) {
+		return n.connect(ctx, a.ID, a.Addrs)
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	dials := n.addrDials(a.ID, directAddrs(a.Addrs), n.adoptDialled)
+	return firstOf(ctx, relayDelay, append(dials, n.circuitDials(a.ID, n.routesTo(a.ID, a.Addrs), n.adoptDialled)...))
 }

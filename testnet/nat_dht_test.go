@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -57,6 +58,21 @@ func TestNATDHTServerMoves(t *testing.T) {
 	server.start()
 	late := l.byKey(l.behind(internet.KeepsPorts, "late"), inHome...)
 	allWrite(server, old, late)
+}
+
+// The server gets another address while it runs. Its connections fall silent, and nobody is told.
+func TestNATDHTServerIsRenumbered(t *testing.T) {
+	l := newLab(t)
+	flags := slices.Concat(l.dht(), listenBoth)
+	place, err := l.Home("server", internet.NoFirewall, l.stack) // its router is a public host that can be renumbered
+	require.NoError(t, err)
+	server := l.found(place.Router, flags...)
+	home := l.byKey(l.behind(internet.RandomPorts, "home"), append(flags, "--role", "observer")...)
+	require.NoError(t, place.Renumber())
+	began := time.Now()
+	allWrite(server, home)
+	require.Contains(t, home.reaches(server, "directly", direct).Addr, "/"+place.Router.V4.String()+"/")
+	l.took(began, 15*time.Second, "the home writes")
 }
 
 // The founder is in a home, and finds the server that waits for it. A later home finds both.
