@@ -88,7 +88,11 @@ func (n *Net) headStart(p peer.ID, addrs []ma.Multiaddr) time.Duration {
 // takes minutes, because the callers have one.
 func (n *Net) dialDirect(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) error {
 	n.swarm().Backoff().Clear(p)
-	return n.host.Connect(ctx, peer.AddrInfo{ID: p, Addrs: addrs})
+	all := func(ctx context.Context) error { return n.host.Connect(ctx, peer.AddrInfo{ID: p, Addrs: addrs}) }
+	if web := socketsBesideNames(slices.Concat(addrs, n.host.Peerstore().Addrs(p))); len(web) > 0 {
+		return firstOf(ctx, resolveTimeout, append([]dial{all}, n.addrDials(p, web, n.adoptDialled)...))
+	}
+	return all(ctx)
 }
 
 // connectError says why neither the direct addresses of a peer nor its relays lead to it.

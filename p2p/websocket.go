@@ -57,6 +57,23 @@ func overWebSocket(addr ma.Multiaddr) bool {
 	return slices.ContainsFunc(addr, func(c ma.Component) bool { return c.Code() == ma.P_WS || c.Code() == ma.P_WSS })
 }
 
+// socketsBesideNames returns the WebSockets among the addresses of a peer, if another address has a DNS name. They need
+// dials of their own: libp2p dials nothing until all names are resolved, and behind a proxy DNS may never answer.
+func socketsBesideNames(addrs []ma.Multiaddr) (sockets []ma.Multiaddr) {
+	named := false
+	for _, addr := range ma.Unique(directAddrs(addrs)) {
+		if _, numeric := addrIP(addr); overWebSocket(addr) {
+			sockets = append(sockets, addr)
+		} else if !numeric {
+			named = true
+		}
+	}
+	if !named {
+		return nil
+	}
+	return sockets
+}
+
 // websockets is the transport for WebSockets. libp2p's transport listens. This one dials by itself, because libp2p's
 // needs DNS even behind a proxy, takes the proxy's address for the peer's, and does not say why a server refused.
 type websockets struct {

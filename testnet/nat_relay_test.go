@@ -142,6 +142,20 @@ func TestNATKeylessRelayAfterwards(t *testing.T) {
 	allWrite(a, b)
 }
 
+// One home gets a relay, and the other one learns of it. Then they do without their server.
+func TestNATKeylessRelayBesideServer(t *testing.T) {
+	l := newLab(t)
+	r := l.relay(l.public("relay"))
+	server := l.found(l.public("server"), listenBoth...)
+	a, b := l.join(server, l.behind(internet.NoUDP, "a")), l.join(server, l.behind(internet.NoUDP, "b"))
+	allVote(server, a, b)
+	a.stop()
+	a.start("--join", r.addr)
+	eventually(t, func() bool { return strings.Contains(r.Said(), string(b.id())) }, "the other home uses the relay")
+	server.kill()
+	allWrite(a, b)
+}
+
 // The group changes its key while all its traffic is relayed.
 func TestNATKeylessRelayKeyChange(t *testing.T) {
 	l := newLab(t)
@@ -181,6 +195,22 @@ func TestNATKeylessRelayFoundsNoList(t *testing.T) {
 	allVote(a, l.home(internet.NoUDP, "b", "--found", "--join", r.addr))
 }
 
+// A guest of a restricted group needs nothing but its ticket. A node with only the key uses the relay, and is no member.
+func TestNATKeylessRelayGuest(t *testing.T) {
+	l := newLab(t)
+	r := l.relay(l.public("relay"))
+	a := l.home(internet.RandomPorts, "a", "--found", "--join", r.addr)
+	a.command("access", "restrict")
+	stranger := l.node(l.behind(internet.RandomPorts, "stranger"))
+	stranger.start("--join", r.addr)
+	stranger.reaches(a, "through the relay", relayed)
+	guest := newNode(t, "guest", "--log-level", "debug")
+	guest.Host = l.behind(internet.RandomPorts, "guest")
+	guest.start("--join", regexp.MustCompile(`(?m)^\S{60,}$`).FindString(a.command("ticket", "--right", "write", "--name", "guest")))
+	allWrite(guest)
+	a.until("has only the guest as a further member", func(st logmesh.Status) bool { return len(st.Members) == 2 })
+}
+
 const relayName = "relay.example.org"
 
 // One home may only dial port 443. Another one has no DNS, and no way out but a proxy with a password.
@@ -202,7 +232,8 @@ func TestNATWebOnly(t *testing.T) {
 
 	c := l.node(l.behind(internet.WebOnly, "c"))
 	c.Env = []string{trust, "HTTPS_PROXY=http://ada:secret@" + startProxy(t, l.public("proxy"), server)}
-	c.start("--join", byName+r.addr[strings.Index(r.addr, "/p2p/"):])
+	id := r.addr[strings.Index(r.addr, "/p2p/"):]
+	c.start("--join", "/dns4/"+relayName+"/tcp/4001"+id, "--join", byName+id)
 	allVote(a, b, c)
 	allWrite(a, b, c)
 	b.reaches(c, "through the relay", relayed)
