@@ -166,6 +166,7 @@ func (l *libraryNodes) check(err error) {
 //
 //	report     nothing
 //	join       each node joins the group, and writes to it
+//	call       each node calls a function once
 //	tag TEXT   the first node announces a tag
 //	serve      it begins to send a stream, and to serve two functions
 //	use        it begins to receive the stream, and to call the functions
@@ -173,6 +174,11 @@ func (l *libraryNodes) do(command string) error {
 	switch verb, text, _ := strings.Cut(command, " "); verb {
 	case "join":
 		return l.join()
+	case "call":
+		return l.each(func(ctx context.Context, _ int, n *logmesh.Node) error {
+			_, err := runs.Call(ctx, n, 0)
+			return err
+		})
 	case "tag":
 		return l.nodes[0].SetTags(text)
 	case "serve":
@@ -183,24 +189,29 @@ func (l *libraryNodes) do(command string) error {
 	return nil
 }
 
-func (l *libraryNodes) join() error {
+// each calls f for all nodes at once.
+func (l *libraryNodes) each(f func(context.Context, int, *logmesh.Node) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
+	var all errgroup.Group
+	for i, n := range l.nodes {
+		all.Go(func() error { return f(ctx, i, n) })
+	}
+	return all.Wait()
+}
+
+func (l *libraryNodes) join() error {
 	config := logmesh.GroupConfig{Key: l.job.GroupKey, Role: logmesh.RoleObserver}
 	if l.job.Found {
 		config = logmesh.GroupConfig{Key: l.job.GroupKey, Found: true, Voters: 1}
 	}
 	l.groups = make([]*logmesh.Group, len(l.nodes))
-	var all errgroup.Group
-	for i, n := range l.nodes {
-		all.Go(func() (err error) {
-			if l.groups[i], err = n.Join(ctx, config, kv.Machine); err == nil {
-				_, err = kv.Put(ctx, l.groups[i], string(n.ID()), nil)
-			}
-			return err
-		})
-	}
-	return all.Wait()
+	return l.each(func(ctx context.Context, i int, n *logmesh.Node) (err error) {
+		if l.groups[i], err = n.Join(ctx, config, kv.Machine); err == nil {
+			_, err = kv.Put(ctx, l.groups[i], string(n.ID()), nil)
+		}
+		return err
+	})
 }
 
 func (l *libraryNodes) report() libraryReport {
