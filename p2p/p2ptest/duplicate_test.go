@@ -32,15 +32,15 @@ func (s *site) duplicate(other *site) p2p.DuplicateError {
 func TestCopyBehindRouter(t *testing.T) {
 	for name, direct := range map[string]bool{"relayed": false, "direct": true} {
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, func(w *world) {
+			inWorld(t, func(t *testing.T, w *world) {
 				p := w.server(func(cfg *p2p.Config) { cfg.Relay = p2p.RelayAll })
-				require.NoError(w.t, p.group.Close()) // it only relays, and refuses nobody
+				require.NoError(t, p.group.Close()) // it only relays, and refuses nobody
 				a := w.start(!direct, nil, []*site{p})
 				b := w.home(nil, p)
 				b.firewall.Block(a.place)
 				w.configure(false, a, b)
 				w.within(5*time.Second, "a bond through the server", through(p, a, b))
-				ctx, cancel := context.WithCancel(w.t.Context())
+				ctx, cancel := context.WithCancel(t.Context())
 				var calls sync.WaitGroup
 				defer calls.Wait()
 				defer cancel()
@@ -59,15 +59,15 @@ func TestCopyBehindRouter(t *testing.T) {
 				}
 				w.configure(false, a, b)
 				w.within(time.Minute, "the proof", func() bool {
-					require.Equal(w.t, p.net.ID(), a.path(b).Relay, "the path to the original")
+					require.Equal(t, p.net.ID(), a.path(b).Relay, "the path to the original")
 					return c.duplicate(a).Proved
 				})
-				require.Contains(w.t, c.duplicate(a).At, Listen(b.place))
-				require.Contains(w.t, a.duplicate(b).At, Listen(b.place))
-				require.Contains(w.t, a.duplicate(b).Other, Listen(c.place))
+				require.Contains(t, c.duplicate(a).At, Listen(b.place))
+				require.Contains(t, a.duplicate(b).At, Listen(b.place))
+				require.Contains(t, a.duplicate(b).Other, Listen(c.place))
 				time.Sleep(10 * time.Second) // in a bubble
-				require.Empty(w.t, c.group.Bonds())
-				require.Zero(w.t, a.unbonds.Load()+b.unbonds.Load())
+				require.Empty(t, c.group.Bonds())
+				require.Zero(t, a.unbonds.Load()+b.unbonds.Load())
 			})
 		})
 	}
@@ -75,7 +75,7 @@ func TestCopyBehindRouter(t *testing.T) {
 
 // The addresses of a member get the relay that it announces, in place of an earlier one.
 func TestWithRelays(t *testing.T) {
-	inWorld(t, func(w *world) {
+	inWorld(t, func(t *testing.T, w *world) {
 		p := w.server(nil)
 		a, b := w.homes(p)
 		w.configure(false, p, a, b)
@@ -83,6 +83,6 @@ func TestWithRelays(t *testing.T) {
 		for _, s := range w.nodes {
 			w.within(10*time.Second, "the relay", func() bool { return slices.Equal(s.net.WithRelays(a.net.ID(), configured), want) })
 		}
-		require.Equal(w.t, configured, a.net.WithRelays(p.net.ID(), configured))
+		require.Equal(t, configured, a.net.WithRelays(p.net.ID(), configured))
 	})
 }
