@@ -95,3 +95,13 @@ func TestNATDHTOnlyHomesPublish(t *testing.T) {
 	second := l.byKey(l.behind(internet.RandomPorts, "second"), dht...)
 	allVote(server, first, second)
 }
+
+// No member can be dialled. A new node learns from the DHT which relay leads to the founder.
+func TestNATDHTRelayWithoutKey(t *testing.T) {
+	l := newLab(t)
+	dht := l.dht()
+	r := l.relay(l.public("relay"))
+	founder := l.found(l.behind(internet.RandomPorts, "founder"), append(dht, "--join", r.addr)...)
+	founder.until("publishes its relay", publishesRelay)
+	allWrite(founder, l.byKey(l.behind(internet.RandomPorts, "late"), dht...))
+}
