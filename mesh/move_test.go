@@ -146,7 +146,7 @@ func (f *feed) send(t *testing.T, n int, pause time.Duration) {
 // Each burst fills the window and then the buffer, so the items on the old path have left the buffer when the path
 // changes. The producer has room for one consumer.
 func TestStreamMoves(t *testing.T) {
-	for _, buffer := range []int{1, 4, 1024} {
+	for _, buffer := range []int{1, 4, 16} { // a pipe holds 16 writes; with more, a burst may not leave before the next one
 		for _, pause := range []time.Duration{0, time.Millisecond} {
 			t.Run(fmt.Sprint(buffer, " items, pauses of ", pause), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
