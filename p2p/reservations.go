@@ -299,11 +299,12 @@ func (r *reservations) hidden() bool {
 	return r.relayed.Load() || slices.ContainsFunc(r.held(), func(c network.Conn) bool { return overWebSocket(c.RemoteMultiaddr()) })
 }
 
-// addrs returns the addresses at which relays lead to this node, best first. There are none unless the node is hidden.
+// addrs returns the addresses at which relays lead to this node, best first. A node that is not hidden names only
+// keyless relays, of which the other members may not know.
 func (r *reservations) addrs() (out []ma.Multiaddr) {
 	held := r.held()
-	if len(held) == 0 || !r.hidden() {
-		return nil
+	if len(held) > 0 && !r.hidden() {
+		held = slices.DeleteFunc(held, func(c network.Conn) bool { return !r.net.passes.isRelay(c.RemotePeer()) })
 	}
 	slices.SortFunc(held, func(a, b network.Conn) int {
 		return cmp.Or(cmp.Compare(r.rank(a), r.rank(b)), cmp.Compare(a.RemotePeer(), b.RemotePeer()))
