@@ -57,7 +57,7 @@ func inWorld(t *testing.T, f func(*testing.T, *world)) {
 				require.NoError(t, s.net.Close())
 			}
 			w.net.Close()
-			time.Sleep(time.Minute) // timers of libp2p
+			time.Sleep(time.Minute) // in a bubble: the timers of libp2p end
 		})
 		f(t, w)
 	})
@@ -143,7 +143,7 @@ func (w *world) configure(restricted bool, members ...*site) {
 // within fails unless a condition holds within a time.
 func (w *world) within(limit time.Duration, what string, holds func() bool) {
 	w.t.Helper()
-	for end := time.Now().Add(limit); !holds(); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(limit); !holds(); time.Sleep(20 * time.Millisecond) { // in a bubble
 		require.True(w.t, time.Now().Before(end), "not within %v: %s", limit, what)
 	}
 }
@@ -188,6 +188,6 @@ func (s *site) ServeSync(_ codec.PeerID, stream p2p.Stream) {
 
 // Called takes five seconds.
 func (s *site) Called(context.Context, codec.PeerID, codec.Message) codec.Answer {
-	time.Sleep(5 * time.Second)
+	time.Sleep(5 * time.Second) // in a bubble
 	return codec.Answer{Status: codec.CallOK}
 }

@@ -33,7 +33,7 @@ func TestRelayedPeersGoDirect(t *testing.T) {
 		require.Equal(t, []string{Listen(a.place)}, a.net.Listening())
 		require.Len(t, p.net.OwnAddrs(), 1, "the server needs no relay")
 
-		time.Sleep(20 * time.Second)
+		time.Sleep(20 * time.Second) // in a bubble
 		a.firewall.Block()
 		w.within(time.Minute, "the punch is repeated", through(nil, a, b))
 		require.True(t, a.path(b).Punched && b.path(a).Punched)
@@ -44,7 +44,7 @@ func TestRelayedPeersGoDirect(t *testing.T) {
 		require.Less(t, punches["failed"], uint64(7), "the waits grow")
 
 		w.net.Cut(p.place)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // in a bubble
 		require.True(t, through(nil, a, b)(), "the homes outlive the server")
 	})
 }
@@ -66,13 +66,13 @@ func TestMoveLosesNothing(t *testing.T) {
 		for i := range codec.Index(2000) {
 			require.True(t, a.group.SendRaft(b.net.ID(), 1, 2, &codec.Progress{RaftApplied: i}, false))
 			sent = append(sent, i)
-			if time.Sleep(4 * time.Millisecond); i == 1000 {
+			if time.Sleep(4 * time.Millisecond); i == 1000 { // in a bubble
 				require.True(t, through(nil, a, b)())
 				require.NotZero(t, p.net.Counts().Relay.Circuits, "the call still runs on the circuit")
 			}
 		}
 		require.NoError(t, <-called)
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // in a bubble
 		require.Zero(t, p.net.Counts().Relay.Circuits)
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -98,7 +98,7 @@ func TestGossipOutlastsFiftyChanges(t *testing.T) {
 				a.firewall.Block(b.place)
 				w.within(5*time.Second, "relayed", func() bool { return through(p, a, b)() && a.net.Counts().Relay.Peers+b.net.Counts().Relay.Peers == 2 })
 			}
-			time.Sleep(500 * time.Millisecond)
+			time.Sleep(500 * time.Millisecond) // in a bubble
 			require.NoError(t, a.group.Broadcast(codec.AvailabilityRequest{Nonce: change}))
 			require.NoError(t, b.group.Broadcast(codec.AvailabilityRequest{Nonce: change}))
 			w.within(time.Second, "gossip", func() bool { return a.asked.Load() == change && b.asked.Load() == change })
@@ -150,7 +150,7 @@ func TestLateServerBecomesARelay(t *testing.T) {
 		a, b := w.homes(p)
 		w.configure(false, p, a, b)
 		w.within(5*time.Second, "a bond through the server", through(p, a, b))
-		time.Sleep(15 * time.Second)
+		time.Sleep(15 * time.Second) // in a bubble
 		q := w.server(nil, p)
 		w.configure(false, p, a, b, q)
 		w.within(10*time.Second, "reservations", func() bool {
@@ -166,7 +166,7 @@ func TestRelayChecksRights(t *testing.T) {
 		p := w.server(nil)
 		a, guest := w.homes(p)
 		w.configure(true, p, a)
-		time.Sleep(20 * time.Second)
+		time.Sleep(20 * time.Second) // in a bubble
 		require.True(t, p.answers(guest))
 		require.Empty(t, a.path(guest).Peer, "the key alone gives no right")
 		require.Zero(t, guest.net.Counts().Relay.Reservations)
@@ -179,12 +179,12 @@ func TestRelayChecksRights(t *testing.T) {
 		w.mu.Lock()
 		w.invited = nil
 		w.mu.Unlock()
-		time.Sleep(10 * time.Second)
+		time.Sleep(10 * time.Second) // in a bubble
 		require.True(t, through(p, a, guest)())
 
 		w.configure(true, p, a)
 		w.within(7*time.Second, "a removed member is cut off", func() bool { return a.path(guest).Peer == "" })
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // in a bubble
 		require.Empty(t, a.path(guest).Peer)
 	})
 }
@@ -195,7 +195,7 @@ func TestRelayOff(t *testing.T) {
 		p := w.server(off)
 		a, b := w.homes(p)
 		w.configure(false, p, a, b)
-		time.Sleep(30 * time.Second)
+		time.Sleep(30 * time.Second) // in a bubble
 		require.Empty(t, a.path(b).Peer, "the server relays for nobody")
 
 		c := w.home(func(c *p2p.Config) {
