@@ -161,6 +161,18 @@ func TestLateServerBecomesARelay(t *testing.T) {
 	})
 }
 
+func TestCloseDoesNotWaitForADeadPeer(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.server(nil)
+		a := w.home(nil, p)
+		w.within(5*time.Second, "a bond", through(nil, p, a))
+		w.net.Cut(a.place)
+		began := time.Now()
+		require.NoError(t, p.net.Close())
+		require.Less(t, time.Since(began), time.Second)
+	})
+}
+
 func TestRelayChecksRights(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.server(nil)
