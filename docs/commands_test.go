@@ -24,6 +24,10 @@ var norun = map[string]map[string]string{
 	"docs/dht.md": {
 		"logmesh run --data node1": "it needs a DHT: internal/ops/cli/testdata/dht.txtar has one",
 	},
+	"docs/nat.md": {
+		"logmesh run --found": "it needs a server and routers: testnet/nat_test.go has them",
+		"logmesh run --join":  "the same",
+	},
 	"docs/operating.md": {
 		"logmesh run --http-host": "it needs a proxy: the tests of internal/ops/api and internal/ops/web have one",
 	},

@@ -62,7 +62,12 @@ func TestStrangerIsNoRelayAndCannotPunch(t *testing.T) {
 }
 
 func TestWhyNotPunched(t *testing.T) {
-	require.Equal(t, "UDP does not get from the peer to the relay", whyNotPunched(codec.ObstaclePortsChange, codec.ObstacleNoUDP))
-	require.Equal(t, "the router changes the ports of both nodes", whyNotPunched(codec.ObstaclePortsChange, codec.ObstaclePortsChange))
-	require.Equal(t, whyNotPunched(0, 0), whyNotPunched(0, 200), "an unknown obstacle means nothing")
+	over4 := func(o codec.Obstacle) codec.Punch {
+		return codec.Punch{Addrs: []string{"/ip4/192.0.2.1/udp/1/quic-v1"}, Obstacle: o}
+	}
+	changes := over4(codec.ObstaclePortsChange)
+	require.Equal(t, "UDP does not get from the peer to the relay", whyNotPunched(changes, over4(codec.ObstacleNoUDP)))
+	require.Equal(t, "the router changes the ports of both nodes", whyNotPunched(changes, changes))
+	require.Contains(t, whyNotPunched(changes, codec.Punch{Addrs: []string{"/ip6/2001:db8::1/udp/1/quic-v1"}}), "only IPv6")
+	require.Equal(t, whyNotPunched(over4(0), over4(0)), whyNotPunched(over4(0), over4(200)), "an unknown obstacle means nothing")
 }

@@ -1,6 +1,6 @@
 // Package p2p connects a node with the members of its groups. It has a libp2p host,
 // gossip to find other nodes, bonds that prove the group key, and the streams between
-// members. It is the only package that knows libp2p. Its API uses bytes, strings and
+// members. Only this package and package dht know libp2p. Its API uses bytes, strings and
 // the types of package codec. It does not interpret the messages. It promises no
 // compatibility: the project's API is the root package.
 //

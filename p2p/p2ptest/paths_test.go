@@ -117,7 +117,9 @@ func TestDeadPathWithoutAGroup(t *testing.T) {
 		}
 		_, err := b.net.Mesh().Listen("function/wait", func(_ mesh.Peer, c io.ReadWriteCloser) { _, _ = io.Copy(io.Discard, c) })
 		require.NoError(t, err)
-		w.within(15*time.Second, "direct", func() bool { return a.path(b).Peer != "" && a.path(b).Relay == "" && p.net.Counts().Relay.Circuits == 0 })
+		w.within(15*time.Second, "direct", func() bool {
+			return a.path(b).Peer != "" && a.path(b).Relay == "" && p.net.Counts().Relay.Circuits == 0
+		})
 		c, err := a.net.Mesh().Dial(t.Context(), b.net.ID(), "function/wait")
 		require.NoError(t, err)
 		defer c.Close()
