@@ -220,16 +220,14 @@ func (p *producer) open(peer Peer, conn io.Closer, from position, limit int) (c 
 	return c, appendFrame(nil, frameStart, c.next, p.epoch)
 }
 
-// move makes the outlet of a peer continue on conn. It returns nil if the peer has no outlet.
+// move makes the outlet of a peer continue on conn. It returns nil if the peer has no outlet, or has not
+// finished its last move: it may have missed the answer, and with it the items that followed.
 func (p *producer) move(peer Peer, conn io.Closer) *outlet {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for c := range p.consumers {
-		if c.peer.ID != peer.ID || c.closed {
+		if c.peer.ID != peer.ID || c.closed || c.previous != nil {
 			continue
-		}
-		if c.previous != nil {
-			closeSoon(c.previous) // a consumer reads it to its end before it moves again
 		}
 		c.previous, c.conn = c.conn, conn
 		c.changed.Broadcast()
@@ -281,6 +279,8 @@ func (p *producer) readReceived(c *outlet, conn io.Closer, r *bufio.Reader) {
 			c.received = max(c.received, f.n)
 		} else if c.conn == conn {
 			c.closed = true
+		} else if c.previous == conn {
+			c.previous = nil
 		}
 		c.changed.Signal()
 		p.mu.Unlock()

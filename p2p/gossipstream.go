@@ -2,7 +2,6 @@ package p2p
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,7 +28,7 @@ func (h *gossipHost) NewStream(ctx context.Context, p peer.ID, ids ...protocol.I
 	if err != nil {
 		return nil, err
 	}
-	s := &gossipStream{Stream: first, host: h}
+	s := &gossipStream{Stream: first, host: h, moving: newSlowMutex()}
 	s.current.Store(&first)
 	return s, nil
 }
@@ -39,7 +38,7 @@ type gossipStream struct {
 	network.Stream // the first one; it names the peer and the protocol
 	host           *gossipHost
 
-	moving  sync.Mutex // held during move
+	moving  slowMutex // held during move
 	current atomic.Pointer[network.Stream]
 	ended   atomic.Bool
 }
@@ -77,13 +76,12 @@ func (s *gossipStream) move(failed network.Stream) bool {
 		if err != nil {
 			continue
 		}
-		s.current.Store(&next)
 		_ = next.SetWriteDeadline(time.Now().Add(n.wait.write))
-		if s.ended.Load() {
+		_ = pbio.NewDelimitedWriter(next).WriteMsg(s.host.subscriptions()) // the next use meets the error
+		if s.current.Store(&next); s.ended.Load() {
 			_ = next.Reset()
 			return false
 		}
-		_ = pbio.NewDelimitedWriter(next).WriteMsg(s.host.subscriptions()) // the next use meets the error
 		return true
 	}
 	return false

@@ -54,6 +54,14 @@ func (g *gate) leave(p peer.ID) {
 	}
 }
 
+// slowMutex is a mutex that is held while a node waits for the network. The clock of testing/synctest would stop while a
+// goroutine waits for a sync.Mutex.
+type slowMutex chan struct{}
+
+func newSlowMutex() slowMutex { return make(slowMutex, 1) }
+func (m slowMutex) Lock()     { m <- struct{}{} }
+func (m slowMutex) Unlock()   { <-m }
+
 // backoff returns the waits between attempts. They double from first to most, and
 // each has a jitter of a quarter either way.
 type backoff struct {

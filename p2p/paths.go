@@ -2,7 +2,7 @@ package p2p
 
 import (
 	"context"
-	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -10,16 +10,14 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/transport"
 	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
-	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
 // paths keeps the node on the best connection to each peer.
 //
 //   - A router that forgets its table or gets a new address tells nobody, and neither does a relay that hangs. So a node dials
-//     beside the connections to a silent peer, and closes a connection that is silent while another one answers.
+//     beside the connections to a silent peer, and closes a connection that is silent while another one answers: see deadpaths.go.
 //   - While a peer is reached only through a relay, the node tries for a direct connection: see punch.go.
 //   - libp2p opens new streams on a direct connection if there is one. A relayed connection beside it is superseded. Long
 //     streams then move at a point that suits them, and the connection closes when the last one has left.
@@ -37,12 +35,14 @@ type paths struct {
 // path has the state of a connection. paths.mu guards it.
 type path struct {
 	punched    bool
+	helped     bool          // a relay carries it, or may have helped to make it: two dials over QUIC can be a punch by accident
 	superseded chan struct{} // of a relayed connection; closed when it is superseded
 
-	signs  uint64 // at the last check
-	heard  bool   // the last check has found a sign of life
-	missed int    // checks since the first ping without an answer
-	beside int    // checks for which another connection has answered meanwhile
+	signs   uint64    // at the last check
+	heard   bool      // the last check has found a sign of life
+	heardAt time.Time // of the last check that has found one
+	missed  int       // checks since the first ping without an answer
+	beside  int       // checks for which another connection has answered meanwhile
 }
 
 // A task improves the connections to one peer.
@@ -59,10 +59,6 @@ type runningTask struct {
 	task
 	cancel context.CancelFunc
 }
-
-// minBeside is the number of checks for which another connection must answer before a silent one counts as dead. A
-// peer that was only suspended answers on both within that time. Four round trips add to it.
-const minBeside = 2
 
 func newPaths(n *Net) *paths {
 	return &paths{net: n, conns: map[string]*path{}, tasks: map[peer.ID]runningTask{}}
@@ -85,9 +81,11 @@ func (ps *paths) connected(c network.Conn) {
 	if a := adoptedAs(c); a != nil {
 		punched = a.punched
 	}
+	relayed := slices.ContainsFunc(ps.net.host.Network().ConnsToPeer(c.RemotePeer()), relayedConn)
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	ps.of(c).punched = punched
+	x := ps.of(c)
+	x.punched, x.helped = punched, punched || relayedConn(c) || relayed && isQUIC(c.RemoteMultiaddr())
 }
 
 func (ps *paths) disconnected(c network.Conn) {
@@ -101,6 +99,18 @@ func (ps *paths) punched(c network.Conn) bool {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	return ps.of(c).punched
+}
+
+// needsRelay reports whether this node has a connection that a relay carries, or has helped to make.
+func (ps *paths) needsRelay() bool {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	for _, x := range ps.conns {
+		if x.helped {
+			return true
+		}
+	}
+	return false
 }
 
 // superseded returns a channel that is closed when the streams of a connection should move to a better one. It is nil for a
@@ -132,10 +142,15 @@ func (ps *paths) check() {
 	n := ps.net
 	byPeer := map[peer.ID][]network.Conn{}
 	for _, c := range n.host.Network().Conns() {
-		if p := c.RemotePeer(); !manet.IsIPLoopback(c.RemoteMultiaddr()) && n.speaks(p, protoPunch) { // an older node sends no beats
-			byPeer[p] = append(byPeer[p], c)
-		}
+		byPeer[c.RemotePeer()] = append(byPeer[c.RemotePeer()], c)
 	}
+	// A WebSocket may come from a proxy on this machine. An older node sends no beats.
+	remote := func(c network.Conn) bool {
+		return !manet.IsIPLoopback(c.RemoteMultiaddr()) || overWebSocket(c.RemoteMultiaddr())
+	}
+	maps.DeleteFunc(byPeer, func(p peer.ID, conns []network.Conn) bool {
+		return !slices.ContainsFunc(conns, remote) || !n.speaks(p, protoPunch)
+	})
 	for p, running := range ps.tasks {
 		if running.task != ps.taskFor(p, byPeer[p]) {
 			running.cancel()
@@ -165,95 +180,6 @@ func (ps *paths) taskFor(p peer.ID, conns []network.Conn) task {
 		return leaveRelay
 	}
 	return noTask
-}
-
-// closeDead closes the connections to a peer that are silent while another one answers. libp2p would go on using the
-// one with most streams.
-func (ps *paths) closeDead(p peer.ID, conns []network.Conn) {
-	n := ps.net
-	trips := int(4 * n.liveness.roundTrip(p) / checkEvery)
-	pinged := len(conns) > 1 || n.liveness.awaited(p)
-	ps.mu.Lock()
-	defer ps.mu.Unlock()
-	var answering []network.Conn
-	for _, c := range conns {
-		x, signs := ps.of(c), signsOf(c)
-		if x.heard, x.signs = signs > x.signs, signs; x.heard {
-			x.missed, x.beside = 0, 0
-		} else if pinged {
-			x.missed++
-		}
-		if x.missed <= 1+trips {
-			answering = append(answering, c)
-		}
-	}
-	if len(conns) == 1 {
-		return
-	}
-	for _, c := range conns {
-		x := ps.of(c)
-		if x.heard {
-			continue
-		}
-		n.pingOnce(c)
-		if x.beside++; !slices.ContainsFunc(answering, func(other network.Conn) bool { return !sameRelay(c, other) }) {
-			x.beside = 0
-		}
-		if x.missed > maxMissed+trips && x.beside > minBeside+trips {
-			n.log.Info("a connection is dead, and another one takes its place", "peer", p.String(), "addr", c.RemoteMultiaddr().String())
-			n.wg.Go(func() { _ = c.Close() })
-		}
-	}
-}
-
-// sameRelay reports whether one relay carries two connections. They then share their whole way, so one is no spare for the other. If that
-// way is dead, the relay ends the circuit when the peer is back.
-func sameRelay(a, b network.Conn) bool { return relayedConn(a) && relayOfConn(a) == relayOfConn(b) }
-
-var errAnswersAgain = errors.New("the peer answers again")
-
-// dialBeside dials a silent peer until ctx ends: where this node has dialled it before, and then through relays. It dials the
-// peer's other addresses meanwhile, because this node may be the one that has moved.
-func (ps *paths) dialBeside(ctx context.Context, p peer.ID) {
-	n := ps.net
-	silent := n.host.Network().ConnsToPeer(p)
-	signs := func() (sum uint64) {
-		for _, c := range silent {
-			sum += signsOf(c)
-		}
-		return sum
-	}
-	before := signs()
-	take := func(c transport.CapableConn) error {
-		if sleep(n.ctx, checkEvery/4); signs() > before { // it was suspended
-			return errors.Join(errAnswersAgain, c.Close())
-		}
-		return n.adoptDialled(c)
-	}
-	for waits := (backoff{first: relayDelay, most: 2 * time.Second}); sleep(ctx, time.Millisecond); sleep(ctx, waits.wait()) {
-		conns := n.host.Network().ConnsToPeer(p)
-		if n.overloaded() || !n.isKnown(p) && !slices.ContainsFunc(conns, carriesMesh) {
-			continue
-		}
-		var dialled []ma.Multiaddr
-		for _, c := range conns {
-			if directConn(c) && directionOf(c) == network.DirOutbound && !ps.punched(c) {
-				dialled = []ma.Multiaddr{c.RemoteMultiaddr()}
-			}
-		}
-		routes := slices.DeleteFunc(n.guessRoutes(p, n.routesTo(p, nil)), func(r route) bool {
-			return n.liveness.silent(r.relay) || slices.ContainsFunc(conns, func(c network.Conn) bool { return relayOfConn(c) == r.relay })
-		})
-		dials := slices.Concat(n.addrDials(p, dialled, take), n.circuitDials(p, routes, take))
-		attempt, cancel := context.WithTimeout(ctx, circuitTime+20*n.liveness.roundTrip(p))
-		err := firstOf(attempt, relayDelay, []dial{
-			func(ctx context.Context) error { return firstOf(ctx, 3*relayDelay, dials) },
-			func(ctx context.Context) error { return n.dialPlainly(ctx, p, dialled, take) },
-		})
-		if cancel(); err == nil {
-			sleep(ctx, dialTimeout) // the next check ends ctx
-		}
-	}
 }
 
 // leaveRelay supersedes the relayed connections to a peer while a direct one answers, and closes each when it is unused. It

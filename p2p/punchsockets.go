@@ -34,7 +34,7 @@ type punchSockets struct {
 	net     *Net
 	bridges bridges
 
-	mu     sync.Mutex     // held during a question
+	mu     slowMutex      // held during a question
 	opened []ma.Multiaddr // with unspecified IP addresses
 	last   codec.Punch
 	lastAt time.Time

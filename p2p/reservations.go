@@ -22,8 +22,6 @@ const (
 	maxRelays    = 3               // at which a node keeps a reservation
 	reserveTime  = 5 * time.Second // for one attempt
 	reserveEvery = time.Minute     // in case the relay has lost the reservation
-	searchEvery  = 5 * time.Second // between two searches for relays that are no members
-	maxVouched   = 16              // such relays that a node remembers
 )
 
 // reservations keeps this node reachable through relays.
@@ -31,14 +29,13 @@ const (
 // Nobody has to find out who is reachable: a peer that this node has dialled is. So each node reserves at the best of these
 // peers. A reservation costs nothing until it is used. The node names its relays in its addresses only if it is hidden.
 type reservations struct {
-	net     *Net
-	relayed atomic.Bool // this node has had a relayed connection
-	nat     atomic.Bool // see behindNAT
-	wake    chan struct{}
+	net  *Net
+	nat  atomic.Bool // see behindNAT
+	wake chan struct{}
 
 	mu      sync.Mutex
-	all     map[string]*reservation  // by the id of the connection, for each candidate
-	vouched map[peer.ID]ma.Multiaddr // relays that known peers name, and that are not known themselves
+	all     map[string]*reservation // by the id of the connection, for each candidate
+	vouched map[peer.ID]*vouchedRelay
 
 	searched time.Time // owned by keep
 }
@@ -53,31 +50,7 @@ type reservation struct {
 }
 
 func newReservations(n *Net) *reservations {
-	return &reservations{net: n, wake: make(chan struct{}, 1), all: map[string]*reservation{}, vouched: map[peer.ID]ma.Multiaddr{}}
-}
-
-// trusts reports whether a peer may be a relay of this node.
-func (r *reservations) trusts(p peer.ID) bool {
-	r.mu.Lock()
-	_, vouched := r.vouched[p]
-	r.mu.Unlock()
-	return vouched || r.net.isKnown(p)
-}
-
-// vouch records the relay of a route. routesTo has only relays that this node trusts already, or that a known peer names.
-func (r *reservations) vouch(to route) {
-	relay := to.relay
-	if len(to.at) == 0 || r.net.isKnown(relay) || r.reaches(relay) {
-		return
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if _, ok := r.vouched[relay]; !ok && len(r.vouched) >= maxVouched {
-		maps.DeleteFunc(r.vouched, func(p peer.ID, _ ma.Multiaddr) bool { return !r.net.connected(p) })
-	}
-	if _, ok := r.vouched[relay]; ok || len(r.vouched) < maxVouched {
-		r.vouched[relay] = to.at
-	}
+	return &reservations{net: n, wake: make(chan struct{}, 1), all: map[string]*reservation{}, vouched: map[peer.ID]*vouchedRelay{}}
 }
 
 // usable reports whether a connection leads directly to a relay that answers. Nodes on one machine need no relay.
@@ -173,7 +146,7 @@ func (r *reservations) keep(now time.Time) {
 	}
 	if wanted < maxRelays && now.Sub(r.searched) > searchEvery {
 		r.searched = now
-		r.net.wg.Go(r.search)
+		r.search(now)
 	}
 }
 
@@ -204,41 +177,6 @@ func (r *reservations) reserve(x *reservation) {
 	if news && r.hidden() {
 		n.announcer.announceNow()
 	}
-}
-
-// search connects to the relays that known peers name. No keeper dials those that are no members.
-func (r *reservations) search() {
-	n := r.net
-	for _, g := range n.openGroups() {
-		for p, addrs := range g.relayedAddrs() {
-			for _, to := range n.routesTo(p, addrs) {
-				r.vouch(to)
-			}
-		}
-	}
-	r.mu.Lock()
-	vouched := maps.Clone(r.vouched)
-	r.mu.Unlock()
-	ctx, cancel := context.WithTimeout(n.ctx, searchEvery)
-	defer cancel()
-	var all sync.WaitGroup
-	for relay, at := range vouched {
-		all.Go(func() { _ = n.connectRelay(ctx, relay, at) }) // the next search tries again
-	}
-	all.Wait()
-}
-
-// relayedAddrs returns the addresses of each known peer that names a relay.
-func (g *Group) relayedAddrs() map[peer.ID][]ma.Multiaddr {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	out := map[peer.ID][]ma.Multiaddr{}
-	for p, l := range g.links {
-		if l.known() && slices.ContainsFunc(l.addrs, isRelayed) {
-			out[p] = l.addrs
-		}
-	}
-	return out
 }
 
 // answered reports whether the best relays have granted or refused a reservation.
@@ -285,7 +223,7 @@ func (r *reservations) findNAT(relays []network.Conn) bool {
 }
 
 // hidden reports whether others may be unable to dial this node. A firewall or a proxy does not show as a NAT does. The node
-// assumes one if no peer has dialled it, and it has needed a relay or a WebSocket. A dial over QUIC passes a firewall if
+// assumes one if no peer has dialled it, and it needs a relay or a WebSocket. A dial over QUIC passes a firewall if
 // this node has dialled the peer, too.
 func (r *reservations) hidden() bool {
 	if r.behindNAT() {
@@ -296,7 +234,7 @@ func (r *reservations) hidden() bool {
 			return false
 		}
 	}
-	return r.relayed.Load() || slices.ContainsFunc(r.held(), func(c network.Conn) bool { return overWebSocket(c.RemoteMultiaddr()) })
+	return r.net.paths.needsRelay() || slices.ContainsFunc(r.held(), func(c network.Conn) bool { return overWebSocket(c.RemoteMultiaddr()) })
 }
 
 // addrs returns the addresses at which relays lead to this node, best first. A node that is not hidden names only

@@ -2,11 +2,13 @@ package p2p
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"sync/atomic"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/sec"
 	"github.com/libp2p/go-libp2p/p2p/muxer/yamux"
 	goyamux "github.com/libp2p/go-yamux/v5"
 	"github.com/quic-go/quic-go"
@@ -50,10 +52,36 @@ func signsOf(c network.Conn) uint64 {
 	return 0
 }
 
+// counting is a security transport whose connections count their bytes below the encryption. A message of Noise takes seconds
+// on a slow line, and nothing of it can be read until it is whole.
+type counting struct{ sec.SecureTransport }
+
+type countedConn struct {
+	sec.SecureConn
+	counts *countingConn
+}
+
+func (t counting) SecureInbound(ctx context.Context, c net.Conn, p peer.ID) (sec.SecureConn, error) {
+	return secureCounted(ctx, t.SecureTransport.SecureInbound, c, p)
+}
+
+func (t counting) SecureOutbound(ctx context.Context, c net.Conn, p peer.ID) (sec.SecureConn, error) {
+	return secureCounted(ctx, t.SecureTransport.SecureOutbound, c, p)
+}
+
+func secureCounted(ctx context.Context, secure func(context.Context, net.Conn, peer.ID) (sec.SecureConn, error), c net.Conn, p peer.ID) (sec.SecureConn, error) {
+	counts := &countingConn{Conn: c}
+	secured, err := secure(ctx, counts, p)
+	if err != nil {
+		return nil, err
+	}
+	return countedConn{secured, counts}, nil
+}
+
 // muxer is the yamux transport, with connections that show their signs of life.
 type muxer struct{ *yamux.Transport }
 
-// countingConn is a connection over TCP below its streams. It counts all that arrives, including pings of
+// countingConn is a connection over TCP below its encryption. It counts all that arrives, including pings of
 // the peer. While a node sends much over a slow link, its own pings wait behind the data.
 type countingConn struct {
 	net.Conn
@@ -105,12 +133,15 @@ func (c *muxedConn) As(target any) bool {
 
 // NewConn implements network.Multiplexer.
 func (m muxer) NewConn(c net.Conn, isServer bool, scope network.PeerScope) (network.MuxedConn, error) {
-	counts := &countingConn{Conn: c}
-	muxed, err := m.Transport.NewConn(counts, isServer, scope)
+	counted, ok := c.(countedConn)
+	if !ok {
+		return nil, fmt.Errorf("a connection of the type %T does not count its bytes", c)
+	}
+	muxed, err := m.Transport.NewConn(c, isServer, scope)
 	if err != nil {
 		return nil, err
 	}
-	return &muxedConn{muxed, counts}, nil
+	return &muxedConn{muxed, counted.counts}, nil
 }
 
 // beat sends a sign of life to a peer that sends much over TCP and gets nothing back. The peer's own pings wait behind

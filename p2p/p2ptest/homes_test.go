@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -155,6 +156,11 @@ func (s *site) path(to *site) status.PeerStatus {
 		return peers[i]
 	}
 	return status.PeerStatus{}
+}
+
+// names reports whether a node has an address at a relay.
+func (s *site) names(relay *site) bool {
+	return slices.ContainsFunc(s.net.Addrs(), func(addr string) bool { return strings.Contains(addr, string(relay.net.ID())) })
 }
 
 func (s *site) answers(other *site) bool { return slices.Contains(s.group.Bonds(), other.net.ID()) }

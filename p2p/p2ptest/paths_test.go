@@ -111,12 +111,14 @@ func TestGossipOutlastsFiftyChanges(t *testing.T) {
 func TestDeadPathWithoutAGroup(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.server(func(c *p2p.Config) { c.Relay = p2p.RelayAll })
-		a, b := w.home(nil, p), w.home(nil, p)
+		a, b := w.homes(p)
 		for _, s := range w.nodes {
 			require.NoError(t, s.group.Close())
 		}
 		_, err := b.net.Mesh().Listen("function/wait", func(_ mesh.Peer, c io.ReadWriteCloser) { _, _ = io.Copy(io.Discard, c) })
 		require.NoError(t, err)
+		w.within(15*time.Second, "relayed", func() bool { return a.path(b).Relay != "" })
+		a.firewall.Block()
 		w.within(15*time.Second, "direct", func() bool {
 			return a.path(b).Peer != "" && a.path(b).Relay == "" && p.net.Counts().Relay.Circuits == 0
 		})
@@ -140,8 +142,7 @@ func TestRelayHangs(t *testing.T) {
 		}
 		w.net.Cut(p.place)
 		w.within(5*time.Second, "the other relay takes over", through(q, a, b))
-		require.False(t, slices.ContainsFunc(a.net.Addrs(), func(addr string) bool { return strings.Contains(addr, string(p.net.ID())) }),
-			"a silent relay is not named")
+		require.False(t, a.names(p), "a silent relay is not named")
 	})
 }
 
@@ -263,5 +264,87 @@ func TestFullLineIsNoDeadPath(t *testing.T) {
 			return b.received.Load() > 0
 		})
 		require.EqualValues(t, size, b.received.Load())
+	})
+}
+
+// Five transfers share a slow uplink, so that each circuit is silent for seconds. None of them is dead.
+func TestSharedLineIsNoDeadPath(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.server(nil)
+		q := w.server(nil, p)
+		w.link.Up = Mbit
+		a := w.home(nil, p, q)
+		var others []*site
+		a.firewall.Block(a.place+1, a.place+2, a.place+3, a.place+4, a.place+5)
+		for range 5 {
+			others = append(others, w.home(nil, p, q))
+		}
+		w.configure(false, w.nodes...)
+		time.Sleep(20 * time.Second) // in a bubble
+		const size = 400 << 10
+		for _, b := range others {
+			s, err := a.group.OpenSync(t.Context(), b.net.ID())
+			require.NoError(t, err)
+			go func() {
+				_, _ = s.Write(make([]byte, size)) // the count below shows an error
+				_ = s.Close()
+			}()
+		}
+		for _, b := range others {
+			w.within(time.Minute, "the data", func() bool { return b.received.Load() > 0 })
+			require.EqualValues(t, size, b.received.Load())
+		}
+	})
+}
+
+// Only one home loses its way to a relay. The other one still hears that relay, and must leave the circuit all the same.
+func TestOneHalfOfACircuitDies(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.server(nil)
+		q := w.server(nil, p)
+		a, b := w.homes(p, q)
+		w.configure(false, p, q, a, b)
+		w.within(15*time.Second, "a spare relay", func() bool { return a.answers(b) && a.path(b).SpareRelays == 1 })
+		if a.path(b).Relay == q.net.ID() {
+			p, q = q, p
+		}
+		b.firewall.Block(p.place)
+		w.within(6*time.Second, "the other relay takes over", through(q, a, b))
+	})
+}
+
+// The addresses of a member that is away still name a server that was removed.
+func TestRemovedServerIsNoRelay(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.server(nil)
+		q := w.server(nil, p)
+		a, b := w.homes(p)
+		w.configure(true, p, q, a, b)
+		w.within(30*time.Second, "both name the server", func() bool { return a.names(q) && b.names(q) })
+		time.Sleep(20 * time.Second) // in a bubble
+		w.net.Cut(b.place)
+		w.configure(true, p, a, b)
+		time.Sleep(30 * time.Second) // in a bubble
+		require.False(t, a.names(q))
+		require.True(t, a.names(p))
+	})
+}
+
+func TestShortOutageNeedsNoRelay(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.server(nil)
+		a, b := w.server(nil, p), w.server(nil, p)
+		w.configure(false, p, a, b)
+		for outage := time.Second; outage < 4*time.Second; outage += 300 * time.Millisecond {
+			time.Sleep(10 * time.Second) // in a bubble
+			w.net.Cut(a.place)
+			time.Sleep(outage) // in a bubble
+			w.net.Mend()
+		}
+		w.within(5*time.Second, "direct", through(nil, a, b))
+		for _, s := range w.nodes {
+			require.Zero(t, s.net.Counts().Relay.Bytes)
+			require.Len(t, s.net.Addrs(), 1)
+		}
 	})
 }
