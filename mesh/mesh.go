@@ -31,7 +31,7 @@
 // encoded. To send more, use [Function.CallSeq].
 //
 // A node may find a better path to a peer, such as a direct one in place of a relay. Streams
-// then move there, and miss no item by that. Running calls end on the path on which they began.
+// then move there, and lose no item in the move. Running calls end on the path on which they began.
 //
 // # Access
 //

@@ -48,8 +48,8 @@
 //
 // Each node relays for the peers of its groups (relay.go), and reserves at peers that it has dialled (reservations.go).
 // dial.go tries relays beside the direct addresses. paths.go then keeps the node on the best connection to each peer: it
-// starts punches (punch.go), moves streams from relayed connections to direct ones, and replaces dead connections. None of
-// this happens over loopback.
+// starts punches (punch.go), moves streams from relayed connections to direct ones, and replaces dead connections. Connections
+// over loopback are left alone.
 //
 // # Silent peers
 //

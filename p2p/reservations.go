@@ -26,8 +26,8 @@ const (
 
 // reservations keeps this node reachable through relays.
 //
-// Nobody has to find out who is reachable: a peer that this node has dialled is. So each node reserves at the best of these
-// peers. A reservation costs nothing until it is used. The node names its relays in its addresses only if it is hidden.
+// A peer that this node has dialled is reachable, and can be a relay. Each node reserves at the best
+// three. A reservation costs nothing until it is used. The node names its relays in its addresses only if it is hidden.
 type reservations struct {
 	net  *Net
 	nat  atomic.Bool // see behindNAT

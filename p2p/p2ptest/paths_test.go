@@ -117,7 +117,7 @@ func TestDeadPathWithoutAGroup(t *testing.T) {
 		}
 		_, err := b.net.Mesh().Listen("function/wait", func(_ mesh.Peer, c io.ReadWriteCloser) { _, _ = io.Copy(io.Discard, c) })
 		require.NoError(t, err)
-		w.within(15*time.Second, "relayed", func() bool { return a.path(b).Relay != "" })
+		w.within(20*time.Second, "relayed, also if the first announcements are lost", func() bool { return a.path(b).Relay != "" })
 		a.firewall.Block()
 		w.within(15*time.Second, "direct", func() bool {
 			return a.path(b).Peer != "" && a.path(b).Relay == "" && p.net.Counts().Relay.Circuits == 0
@@ -267,7 +267,7 @@ func TestFullLineIsNoDeadPath(t *testing.T) {
 	})
 }
 
-// Five transfers share a slow uplink, so that each circuit is silent for seconds. None of them is dead.
+// Five transfers share a slow uplink, so that each circuit is silent for seconds. No circuit is dead.
 func TestSharedLineIsNoDeadPath(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.server(nil)
