@@ -55,7 +55,9 @@ func (s *punchSockets) offer() codec.Punch {
 		return codec.Punch{Obstacle: codec.ObstacleNoQUIC}
 	}
 	var all []ma.Multiaddr
-	mapped, obstacle := s.askRelays()
+	relays := s.net.relays.candidates()
+	relays = relays[:min(len(relays), maxRelays)]
+	mapped, obstacle := s.askRelays(relays)
 	if mapped != nil {
 		all = append(all, mapped)
 		if !slices.ContainsFunc(local, func(a ma.Multiaddr) bool { return a[1].Equal(&mapped[1]) }) {
@@ -63,7 +65,7 @@ func (s *punchSockets) offer() codec.Punch {
 		}
 	}
 	reports := s.net.reports.all()
-	for _, c := range s.net.relays.held() {
+	for _, c := range relays {
 		for _, own := range (report{observed: reports[c.RemotePeer()].observed}).addrs(local) {
 			all = append(all, ma.StringCast(own.Addr))
 		}
@@ -139,16 +141,14 @@ func (s *punchSockets) accept(l transport.Listener) {
 
 // askRelays returns the address at which a relay sees a socket, or the obstacle. A relay's address for QUIC is
 // the IP address at which this node reaches it, with a port that it names.
-func (s *punchSockets) askRelays() (mapped ma.Multiaddr, obstacle codec.Obstacle) {
+func (s *punchSockets) askRelays(relays []network.Conn) (mapped ma.Multiaddr, obstacle codec.Obstacle) {
 	n := s.net
 	var (
 		mu    sync.Mutex
 		dials []dial
 		trip  time.Duration
 	)
-	held := n.relays.held()
-	slices.SortFunc(held, func(a, b network.Conn) int { return int(n.relays.rank(a)) - int(n.relays.rank(b)) })
-	for _, c := range held {
+	for _, c := range relays {
 		relay, at := c.RemotePeer(), c.RemoteMultiaddr()
 		named := slices.Concat(n.addrsOf(relay, nil), n.host.Peerstore().Addrs(relay))
 		i := slices.IndexFunc(named, func(a ma.Multiaddr) bool { return isQUIC(a) && a[0].Code() == at[0].Code() && !manet.IsIPLoopback(a) })

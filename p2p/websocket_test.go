@@ -164,7 +164,7 @@ func TestWebSocketFailuresSayWhatToDo(t *testing.T) {
 		{"ftp://ada:secret@127.0.0.1:1", webAddr, "must begin with http://"},
 	} {
 		n, p := webClient(t, 1, roots, test.proxy), idOf(t, 2)
-		_, reason := n.explainFailure(t.Context(), p, n.connect(t.Context(), p, []ma.Multiaddr{ma.StringCast(test.addr)}))
+		_, reason := n.explainFailure(t.Context(), p, nil, n.connect(t.Context(), p, []ma.Multiaddr{ma.StringCast(test.addr)}))
 		require.Contains(t, reason, test.want)
 		require.NotContains(t, reason, "resolve")
 		require.NotContains(t, reason, "secret")

@@ -237,6 +237,11 @@ func TestWhyARelayDoesNotLead(t *testing.T) {
 			}
 		}
 		w.within(15*time.Second, "the reason", says("the peer is not connected to the relay "+p.net.ID().Short()))
+		p.group.Know([]codec.Member{{Peer: gone.net.ID(), Addrs: []string{"/ip4/127.0.0.1/udp/9/quic-v1", p.net.Addrs()[0] + "/p2p-circuit"}}})
+		w.within(30*time.Second, "the relay's own reason", func() bool {
+			all := p.group.Unreachable()
+			return len(all) == 1 && strings.HasPrefix(all[0].Reason, "it is behind a router") && !strings.Contains(all[0].Reason, "127.0.0.1")
+		})
 		w.configure(true, p, gone)
 		w.within(30*time.Second, "the reason", says("the relay "+p.net.ID().Short()+" does not relay between"))
 		require.NoError(t, p.net.Close())
