@@ -136,6 +136,15 @@ func TestAdviceBehindRouters(t *testing.T) {
 	}
 }
 
+// A node that is the relay of a missing member is told to look at its own port.
+func TestAdviceOnTheRelay(t *testing.T) {
+	home := status.MemberStatus{Peer: "home", Addrs: []string{"/ip4/192.0.2.1/tcp/4001/p2p/server/p2p-circuit"}}
+	text := Reconnect(&status.Status{Peer: "server"}, home)
+	require.Contains(t, text, "reaches the group through this node")
+	require.Contains(t, text, "this node's port is open")
+	require.NotContains(t, text, "its relay")
+}
+
 // Problems of others, and old ones, are no alerts.
 func TestNoAlert(t *testing.T) {
 	now := time.Now()

@@ -157,9 +157,13 @@ func memberDown(s *status.Status, m status.MemberStatus, refusals []p2p.Refusal,
 // Reconnect returns the remedy for a member that is not connected.
 func Reconnect(s *status.Status, m status.MemberStatus) string {
 	text := "if it does not run, start it; if it runs, open its port, or let it name an address that others reach with --announce"
-	if _, relays := addrs.Split(m.Addrs); len(relays) > 0 {
+	_, relays := addrs.Split(m.Addrs)
+	switch {
+	case s.Peer != "" && slices.Contains(relays, s.Peer):
+		text = "it is behind a router, and reaches the group through this node: see whether it is online, and whether this node's port is open"
+	case len(relays) > 0:
 		text = "it is behind a router, and may well run: see whether it is online, and whether both nodes reach its relay " + codec.ShortPeers(relays)
-	} else if addrs.Hidden(m, s.Members) {
+	case addrs.Hidden(m, s.Members):
 		text = "it may run behind a router: see whether it is online, and whether both nodes reach a relay (docs/nat.md)"
 	}
 	if s.NoQuorum == nil {
