@@ -60,7 +60,7 @@ func Examine(ctx context.Context, s Subject) []Finding {
 	if s.Data != "" {
 		s.directory(&f)
 		s.disk(&f)
-		s.key(&f)
+		s.key(ctx, &f)
 		s.Guard.check(&f, time.Now())
 		s.stored(&f)
 		s.admission(&f)

@@ -199,9 +199,22 @@ func TestPlantedFaults(t *testing.T) {
 			n.status.Unreachable = []logmesh.UnreachablePeer{{Peer: "peer-bbbbbb", Reason: "no answer from /ip4/192.0.2.3/tcp/4001"}}
 		}, "members", Fault, "peer-bbbbbb is not connected: no answer from /ip4/192.0.2.3/tcp/4001", "members remove"},
 		"member killed, its connection still open": {func(_ *Subject, n *fakeNode) {
-			n.status.Members[2].Connected = false
+			n.status.Members[2].Connected, n.peers[1].Bonded = false, false
 			n.status.Unreachable = []logmesh.UnreachablePeer{{Peer: "peer-bbbbbb", Reason: "it no longer answers"}}
 		}, "members", Fault, "peer-bbbbbb is not connected: it no longer answers", "start it"},
+		"silent member that still counts as connected": {func(_ *Subject, n *fakeNode) {
+			n.status.Unreachable = []logmesh.UnreachablePeer{{Peer: "peer-bbbbbb", Reason: "it no longer answers; its process may be suspended"}}
+		}, "members", Fault, "it no longer answers", "suspended"},
+		"two voters": {func(_ *Subject, n *fakeNode) {
+			n.status.Target, n.status.Members[0].Role, n.status.Members[1].Role = 3, codec.RoleVoter, codec.RoleVoter
+		}, "voters", Warning, "2 voters, 3 wanted", "members target 1"},
+		"missing key": {
+			func(s *Subject, _ *fakeNode) { s.Key = os.ErrNotExist },
+			"group key", Warning, "is missing", "copy the group's key",
+		},
+		"joins by a ticket with the key": {func(s *Subject, n *fakeNode) {
+			s.Key, n.status.Phase = os.ErrNotExist, logmesh.PhaseJoining
+		}, "phase", Warning, "joining", "--join"},
 		"another key or machine": {
 			func(_ *Subject, n *fakeNode) { n.status.Members[2].Connected, n.peers[1].Bonded = false, false },
 			"members", Fault, "peer-bbbbbb is connected, but does not take part", "another group key, machine, or version",
@@ -318,4 +331,18 @@ func TestFullGroup(t *testing.T) {
 	s, n := healthy(t)
 	n.status.Phase, n.status.Detail = logmesh.PhaseJoining, "the group refuses to add this node: the group is full, 256 members"
 	require.Contains(t, fmt.Sprint(Examine(t.Context(), s)), "make room")
+}
+
+// Only a group that wants more voters than its two gets a warning.
+func TestVotersAsWanted(t *testing.T) {
+	for _, c := range []struct{ voters, target int }{{1, 3}, {2, 1}, {2, 2}, {3, 3}, {3, 5}} {
+		st := healthyNode().status
+		st.Target = c.target
+		for i := range c.voters {
+			st.Members[i].Role = codec.RoleVoter
+		}
+		var f findings
+		twoVoters(&f, st)
+		require.Empty(t, f, "%+v", c)
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/ops/shell"
 	"github.com/logmesh/logmesh/p2p"
@@ -123,10 +124,11 @@ func (s *Subject) files(f *findings) {
 	}
 }
 
-func (s *Subject) key(f *findings) {
+func (s *Subject) key(ctx context.Context, f *findings) {
 	const check = "group key"
 	switch {
 	case s.KeyFile == "":
+	case errors.Is(s.Key, fs.ErrNotExist) && s.joining(ctx): // it has the key from a ticket or another file
 	case errors.Is(s.Key, fs.ErrNotExist):
 		f.warn(check, "nothing, if the node is started with --group-key FILE; else copy the group's key there, mode 0600", "%s is missing", s.KeyFile)
 	case s.Key != nil:
@@ -134,6 +136,15 @@ func (s *Subject) key(f *findings) {
 	default:
 		f.ok(check, "%s", s.KeyFile)
 	}
+}
+
+// joining reports whether the node runs, and says that it is joining its group.
+func (s *Subject) joining(ctx context.Context) bool {
+	if s.Node == nil {
+		return false
+	}
+	st, err := s.Node.Status(ctx)
+	return err == nil && st.Phase == logmesh.PhaseJoining
 }
 
 // stored checks whether this program can read the groups of a stopped node.

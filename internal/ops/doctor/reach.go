@@ -10,7 +10,8 @@ import (
 )
 
 // anotherPath has the ways to a path that does not depend on one relay.
-const anotherPath = "add a second member that all can dial, run `logmesh relay` on a cheap server, or forward a port of a router to a voter; docs/nat.md"
+const anotherPath = "add a second member that all can dial, run a second relay (`logmesh relay` on a cheap server) and give its address to --join, " +
+	"or forward a port of a router to a voter; docs/nat.md"
 
 // reach reports how other members reach the node.
 func reach(f *findings, st logmesh.Status) {
@@ -61,6 +62,39 @@ func reach(f *findings, st logmesh.Status) {
 	default:
 		f.ok(check, "members have connected at %s; %s", strings.Join(reached, ", "), unknown)
 	}
+}
+
+// configured reports the peers of --join that are no members, if the node needs them. The node cannot tell a relay
+// that is down from a former member, so it needs such a peer only if nobody can dial it.
+func configured(f *findings, st logmesh.Status) {
+	const check = "join"
+	own, relays := addrs.Own(st.Reach)
+	stranded := len(own) > 0 && len(relays) == 0 &&
+		!slices.ContainsFunc(own, func(a logmesh.OwnAddress) bool { return addrs.ScopeOf(a.Addr) != addrs.Machine })
+	seen := map[codec.PeerID]bool{}
+	for _, m := range st.Members {
+		seen[m.Peer] = true
+	}
+	for _, u := range st.Unreachable {
+		switch {
+		case seen[u.Peer]:
+		case strings.Contains(u.Reason, reasonNoPass):
+			f.warn(check, "add the line that `logmesh relay pass` prints here to the relay's file of passes; docs/relay.md", "%s: %s", u.Peer, u.Reason)
+		case st.Phase == logmesh.PhaseJoining: // phase has the reason
+		case len(st.Members) > 1 && namesLoopback(u.Reason): // a former member of a group on one machine
+		case stranded:
+			f.warn(check, "if it is a relay, start it and open its port; if it is gone for good, give --join another relay or a member that all can dial",
+				"%s of --join is not reached, and other machines have no way to this node: %s", u.Peer, u.Reason)
+		}
+		seen[u.Peer] = true
+	}
+}
+
+// namesLoopback reports whether a reason has an address of this machine.
+func namesLoopback(reason string) bool {
+	return slices.ContainsFunc(strings.Fields(reason), func(word string) bool {
+		return strings.HasPrefix(word, "/") && addrs.ScopeOf(word) == addrs.Machine
+	})
 }
 
 // An electorate has the voters as one node sees them.

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -87,7 +88,7 @@ func TestMajorityAndRelays(t *testing.T) {
 			require.Len(t, wrong, 1)
 			require.Equal(t, Warning, wrong[0].Level)
 			require.Contains(t, wrong[0].Text, c.warns)
-			require.Contains(t, wrong[0].Mend, "`logmesh relay`")
+			require.Regexp(t, "a second relay .*`logmesh relay`.* --join", wrong[0].Mend)
 		})
 	}
 }
@@ -112,4 +113,47 @@ func TestAdviceAtHome(t *testing.T) {
 	require.Contains(t, all[1].Mend, "its relay aaaaaa")
 	require.Contains(t, all[2].Text, "behind a router, and no relay answers")
 	require.NotRegexp(t, "start it|--listen|--announce", fmt.Sprint(all[1:]))
+}
+
+// A peer of --join that is no member gets a warning only if the node needs it.
+func TestConfiguredPeers(t *testing.T) {
+	const (
+		down, downHere   = "connection refused at /ip4/192.0.2.9/tcp/4001", "connection refused at /ip4/127.0.0.1/tcp/4002"
+		noPass           = "the relay has no pass of this group"
+		loopback, public = "/ip4/127.0.0.1/tcp/4001", "/ip4/192.0.2.1/tcp/4001"
+	)
+	for name, c := range map[string]struct {
+		peer    codec.PeerID
+		reason  string
+		own     []string
+		members int
+		mend    string // empty: no warning
+	}{
+		"no pass":                      {"relay", noPass, []string{public}, 3, "logmesh relay pass"},
+		"founder whose relay is down":  {"relay", down, []string{loopback}, 1, "start it"},
+		"the same on one machine":      {"relay", downHere, []string{loopback}, 1, "start it"},
+		"member whose relay is down":   {"relay", down, []string{loopback}, 3, "start it"},
+		"another relay works":          {"relay", down, []string{loopback, through("other")}, 3, ""},
+		"former member":                {"gone", down, []string{public, loopback}, 3, ""},
+		"former member on one machine": {"gone", downHere, []string{loopback}, 3, ""},
+		"member":                       {"peer-aaaaaa", down, []string{loopback}, 3, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, n := healthy(t)
+			st, u := &n.status, logmesh.UnreachablePeer{Peer: c.peer, Reason: c.reason}
+			st.Members, st.Reach, st.Unreachable = st.Members[:c.members], nil, []logmesh.UnreachablePeer{u, u}
+			for _, addr := range c.own {
+				st.Reach = append(st.Reach, logmesh.OwnAddress{Addr: addr})
+			}
+			found := slices.DeleteFunc(Examine(t.Context(), s), func(f Finding) bool { return f.Check != "join" })
+			if c.mend == "" {
+				require.Empty(t, found)
+				return
+			}
+			require.Len(t, found, 1)
+			require.Equal(t, Warning, found[0].Level)
+			require.Contains(t, found[0].Text, c.reason)
+			require.Contains(t, found[0].Mend, c.mend)
+		})
+	}
 }
