@@ -149,9 +149,11 @@ func (g *Group) detail(s *status.Status, raft *raftView) string {
 			return "the group refuses to add this node: " + raft.refusal
 		case s.Open:
 			return "asking to be added to the group"
+		case s.Log.IsZero() && !g.cfg.FromList && !g.network.HearsLog():
+			return "no node that this node reaches has the group yet: if the group is new, start one node with --found (Found)"
 		case !g.introduced():
-			return "none of the peers that this node was told to join is connected as a member, but " + codec.ShortPeers(s.Bonds) +
-				": this node joins them in a few seconds, if all of them have the same log"
+			return "this node has found " + codec.ShortPeers(s.Bonds) + ", but no member that it was told to join. " +
+				"It joins in a few seconds if the nodes that it has found have the same log"
 		}
 		return "asking peers what they have"
 	case status.PhaseOnline:
