@@ -72,7 +72,7 @@ func (k *keyring) load() (warning string, err error) {
 	switch {
 	case k.file != "":
 		if k.keys, err = readKeyFile(k.file); err != nil {
-			return "", explainKeyFile(k.file, err)
+			return "", explainKeyFile(k.file, err, "")
 		}
 		k.seen[k.file] = k.keys
 		return k.reconcile(kept)
@@ -88,7 +88,7 @@ func (k *keyring) load() (warning string, err error) {
 		k.seen[k.kept()], k.made = k.keys, true
 		return "", writeKeyFile(k.kept(), k.keys[0])
 	default:
-		return "", explainKeyFile(k.kept(), keptErr)
+		return "", explainKeyFile(k.kept(), keptErr, "; a node that has not joined yet needs its first command again")
 	}
 	return "", nil
 }
@@ -128,10 +128,11 @@ func (k *keyring) otherKey(from string) error {
 		"leave it out; to join another group, use a new directory: --data DIR; if the group has another key now: %s", shell.Line("mv", k.kept(), k.kept()+".old"))
 }
 
-func explainKeyFile(path string, err error) error {
+// explainKeyFile returns the error for a key file that cannot be read. more ends the hint for a missing file.
+func explainKeyFile(path string, err error, more string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return hinted(fmt.Errorf("the group key is missing: there is no %s", path),
-			"copy the file from a member and name it with --group-key, or take a ticket of `logmesh ticket --with-key`")
+			"copy the file from a member and name it with --group-key, or take a ticket of `logmesh ticket --with-key`%s", more)
 	}
 	return fmt.Errorf("the group key: %w", err)
 }

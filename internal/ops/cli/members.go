@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -255,7 +256,7 @@ the table say why hole punching failed, and for which peers this node relays.`,
 		if err != nil {
 			return err
 		}
-		return a.print(api.Peers{Peers: peers, Unreachable: st.Unreachable}, a.peerLines(peers, st.Unreachable))
+		return a.print(api.Peers{Peers: peers, Unreachable: st.Unreachable}, a.peerLines(markRelays(peers, st.Reach), st.Unreachable))
 	})
 	return a.jsonFlag(cmd, "print JSON")
 }
@@ -274,7 +275,8 @@ func (a *app) peerLines(peers []logmesh.PeerStatus, unreachable []logmesh.Unreac
 		lines = a.tableLines(show.Peers(peers), fmt.Sprintf("%d connected, %d bonded", len(peers), bonded))
 	}
 	for _, p := range peers {
-		if note := show.PathNote(p); note != "" {
+		silent := slices.ContainsFunc(unreachable, func(u logmesh.UnreachablePeer) bool { return u.Peer == p.Peer })
+		if note := show.PathNote(p); note != "" && !silent {
 			lines = append(lines, show.Clean(fmt.Sprintf("%s is reached %s; %s", p.Peer.Short(), reachedHow(p), note)))
 		}
 	}

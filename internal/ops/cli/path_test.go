@@ -38,8 +38,8 @@ func TestStatusShowsRelays(t *testing.T) {
 		Reach:   []logmesh.OwnAddress{{Addr: own, Source: "loopback"}, {Addr: testCircuit, Source: "relay", Reached: 1}},
 		Members: []logmesh.MemberStatus{{Peer: "home", Addrs: []string{own, testCircuit}}},
 	})
-	require.Contains(t, text, "address   "+own+"  nobody has reached it yet\nrelays    others reach this node through server\n")
-	require.Regexp(t, `home .* relay server at /ip4/192`, text)
+	require.Contains(t, text, "address   "+own+"\nrelays    others reach this node through server\n")
+	require.Regexp(t, `(?m)home .* behind NAT$`, text)
 }
 
 // The banner of a node says when its ticket may be of no use in other networks.
@@ -47,6 +47,41 @@ func TestJoinsFromAfar(t *testing.T) {
 	local, server := []string{"/ip4/127.0.0.1/tcp/4001"}, []string{"/dns4/example.org/tcp/4001"}
 	require.False(t, joinsFromAfar(logmesh.Status{}, local, local))
 	require.False(t, joinsFromAfar(logmesh.Status{}, server, nil))
+	require.False(t, joinsFromAfar(logmesh.Status{}, []string{local[0], testCircuit}, server))
+	ticket := func(addr string) []string {
+		return []string{logmesh.Ticket{Network: "n", Group: "g", Peers: []string{addr + "/p2p/id"}}.String()}
+	}
+	require.False(t, joinsFromAfar(logmesh.Status{}, local, ticket(local[0])))
+	require.True(t, joinsFromAfar(logmesh.Status{}, local, ticket(server[0])))
 	require.True(t, joinsFromAfar(logmesh.Status{}, local, server))
 	require.True(t, joinsFromAfar(logmesh.Status{Members: []logmesh.MemberStatus{{Addrs: server}}}, local, nil))
+}
+
+// peers names a keyless relay as one, and does not say of a silent peer that it is reached.
+func TestPeersShowRelaysAndSilence(t *testing.T) {
+	peers := []logmesh.PeerStatus{{Peer: "server", Role: "none"}, {Peer: "guest", Role: "none", Circuits: 1}}
+	own := []logmesh.OwnAddress{{Addr: testCircuit}}
+	a := &app{out: &strings.Builder{}}
+	text := strings.Join(a.peerLines(markRelays(peers, own), []logmesh.UnreachablePeer{{Peer: "guest", Reason: "silent"}}), "\n")
+	require.Regexp(t, `(?m)^server +relay .*\nguest +none `, text)
+	require.Contains(t, text, "guest is not reached")
+	require.NotContains(t, text, "guest is reached")
+	require.Equal(t, "none", peers[0].Role, "--json has the role in the group")
+	require.Equal(t, "voter", markRelays([]logmesh.PeerStatus{{Peer: "server", Role: "voter"}}, own)[0].Role)
+}
+
+// status shows a relay that is down or refuses the node, but not a former member in --join.
+func TestStatusShowsLostRelays(t *testing.T) {
+	text := func(reason string, others ...logmesh.MemberStatus) string {
+		return screen(logmesh.Status{
+			Phase: logmesh.PhaseOnline, Members: append(others, logmesh.MemberStatus{Peer: "home", Self: true}),
+			Unreachable: []logmesh.UnreachablePeer{{Peer: "server", Reason: reason}},
+		})
+	}
+	const down, refuses = "no answer", "the relay has no pass of this group"
+	require.Contains(t, text(down), "unreached server: "+down)
+	require.Contains(t, text(down, logmesh.MemberStatus{Peer: "office", Addrs: []string{testCircuit}}), "unreached server: "+down)
+	require.Contains(t, text(refuses, logmesh.MemberStatus{Peer: "office"}), "unreached server: "+refuses)
+	require.NotContains(t, text(down, logmesh.MemberStatus{Peer: "office"}), "unreached")
+	require.NotContains(t, text(down, logmesh.MemberStatus{Peer: "server"}, logmesh.MemberStatus{Addrs: []string{testCircuit}}), "unreached")
 }

@@ -22,7 +22,6 @@ import (
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/database"
 	"github.com/logmesh/logmesh/internal/engine/errno"
-	"github.com/logmesh/logmesh/internal/ops/addrs"
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/api/transport"
 	"github.com/logmesh/logmesh/internal/ops/kv"
@@ -353,12 +352,6 @@ func (a *app) announce(p plan, node *logmesh.Node, group *logmesh.Group, apiAddr
 	}
 	a.tell(strings.Join(lines, "\n")) // in one write, so that no log record comes between them
 	return nil
-}
-
-// joinsFromAfar reports whether a node with the addresses own has a member or a peer in a wider network.
-func joinsFromAfar(st logmesh.Status, own, peers []string) bool {
-	others := append([]logmesh.MemberStatus{{Addrs: peers}}, st.Members...)
-	return addrs.Hidden(logmesh.MemberStatus{Addrs: own}, others)
 }
 
 // shownAPI is an API's address for people.

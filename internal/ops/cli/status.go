@@ -182,11 +182,12 @@ func screen(st logmesh.Status) string {
 	add("leader", "%s  term %d", cmp.Or(string(st.Leader), "none known"), st.Term)
 	own, relays := addrs.Own(st.Reach)
 	if len(own) > 0 {
-		add("address", "%s", ownAddress(own))
+		add("address", "%s", ownAddress(own, len(relays) > 0))
 	}
 	if len(relays) > 0 {
 		add("relays", "others reach this node through %s", codec.ShortPeers(relays))
 	}
+	lines = append(lines, lostRelayLines(st)...)
 	if st.DHT != nil {
 		for i, line := range show.Wrap(dhtText(st.DHT), screenColumns-10, 2) {
 			add([]string{"DHT", ""}[i], "%s", line)
@@ -241,19 +242,22 @@ func dhtText(d *status.DHT) string {
 }
 
 // ownAddress returns the best address at which others have reached the node, or
-// else the first one.
-func ownAddress(all []logmesh.OwnAddress) string {
-	best, state := all[0], "nobody has reached it yet"
+// else the first one. A node with relays need not be reached there.
+func ownAddress(all []logmesh.OwnAddress, hasRelays bool) string {
+	best, state := all[0], "  nobody has reached it yet"
+	if hasRelays {
+		state = ""
+	}
 	for _, a := range all {
 		if a.Reached > 0 {
-			best, state = a, show.Plural(a.Reached, "member")+" reached it"
+			best, state = a, "  "+show.Plural(a.Reached, "member")+" reached it"
 			break
 		}
 	}
 	if len(all) > 1 {
 		state += fmt.Sprintf("  +%d", len(all)-1)
 	}
-	return best.Addr + "  " + state
+	return best.Addr + state
 }
 
 // shortHash returns the first half of a hash, which is enough to compare two by

@@ -106,13 +106,18 @@ func entryRate(m logmesh.MemberStatus) string {
 	return Speed(m.PerSec)
 }
 
-// addr returns the best of a member's addresses, and the number of others. A relay is better than loopback.
+// addr returns the best of a member's addresses, and the number of others. A member with only loopback addresses and
+// relays is "behind NAT". Its relays do not say which path this node takes.
 func addr(all []string) string {
 	if len(all) == 0 {
 		return Unknown
 	}
 	elsewhere := slices.IndexFunc(all, func(a string) bool { return addrs.ScopeOf(a) != addrs.Machine })
-	best := Address(all[max(elsewhere, 0)])
+	best := all[max(elsewhere, 0)]
+	if _, _, relayed := addrs.Relay(best); relayed {
+		return "behind NAT"
+	}
+	best = Address(best)
 	if len(all) > 1 {
 		best += fmt.Sprintf(" +%d", len(all)-1)
 	}
