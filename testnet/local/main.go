@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -50,6 +51,10 @@ func root() *cobra.Command {
 		cmd.AddCommand(c)
 	}
 	cmd.AddCommand(quickstartCommand())
+	for _, c := range cmd.Commands() { // people run the script of a command
+		line := "testnet/" + c.Name() + ".sh [flags]" + strings.TrimPrefix(c.Use, c.Name())
+		c.SetUsageTemplate(strings.Replace(c.UsageTemplate(), "{{.UseLine}}", line, 1))
+	}
 	return cmd
 }
 
