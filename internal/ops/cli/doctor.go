@@ -21,6 +21,7 @@ import (
 
 	"github.com/logmesh/logmesh/internal/engine/database"
 	"github.com/logmesh/logmesh/internal/engine/datadir"
+	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/ledger"
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/doctor"
@@ -125,6 +126,7 @@ func readDirectory(s *doctor.Subject) {
 	_, s.Key = readKeyFile(s.KeyFile)
 	free, err := probeLock(filepath.Join(s.Data, lockFileName))
 	s.Running = err == nil && !free
+	s.Relay = !groupdir.HasGroups(s.Data) && (exists(filepath.Join(s.Data, passFileName)) || len(readLastStart(s.Data).Settings["pass-file"]) > 0)
 	s.Listen = datadir.Listened(s.Data)
 	s.Guard = readGuard(s.Data)
 	if dir, err := ledgerDir(s.Data, ""); err == nil && !s.Running {

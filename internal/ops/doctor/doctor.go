@@ -28,6 +28,7 @@ type Subject struct {
 
 	Stored ledger.Stats // what the directory of a stopped node knows; zero: nothing, or a process has locked it
 
+	Relay   bool  // the directory is that of `logmesh relay`, not of a node
 	Running bool  // a process has locked the directory
 	Stale   bool  // node.json exists, but no process
 	Node    Node  // the running node; nil: it does not answer
@@ -48,15 +49,24 @@ type Probes struct {
 	Sync  func(dir string) (time.Duration, error) // the median of some syncs of a page
 	Files func() (soft uint64, err error)         // open files of a process
 	Dial  func(ctx context.Context, network, addr string) error
+
+	// OtherNetwork reports whether the process behind a Unix socket is known to be in another network namespace.
+	OtherNetwork func(ctx context.Context, socket string) bool
 }
 
 // Machine has the probes of this machine.
-var Machine = Probes{Free: ledger.DiskSpace, Sync: syncTime, Files: openfiles.Limit, Dial: dial}
+var Machine = Probes{Free: ledger.DiskSpace, Sync: syncTime, Files: openfiles.Limit, Dial: dial, OtherNetwork: otherNetwork}
 
 // Examine runs all checks that are possible for the subject, from the machine to the
 // group. It takes a few seconds, or until ctx ends.
 func Examine(ctx context.Context, s Subject) []Finding {
 	var f findings
+	if s.Relay {
+		s.directory(&f)
+		s.files(&f)
+		s.relayProcess(&f)
+		return f
+	}
 	if s.Data != "" {
 		s.directory(&f)
 		s.disk(&f)

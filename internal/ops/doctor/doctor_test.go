@@ -346,3 +346,36 @@ func TestVotersAsWanted(t *testing.T) {
 		require.Empty(t, f, "%+v", c)
 	}
 }
+
+// A relay needs no key, and is not started like a node.
+func TestDirectoryOfARelay(t *testing.T) {
+	for running, says := range map[bool]string{true: "of a relay, and a process holds it", false: "`logmesh relay --data "} {
+		s, _ := healthy(t)
+		s.Relay, s.Running, s.Node, s.Key = true, running, nil, os.ErrNotExist
+		found := Examine(t.Context(), s)
+		require.Contains(t, fmt.Sprint(found), says)
+		require.NotRegexp(t, "group key|logmesh run|fault", fmt.Sprint(found))
+		require.Equal(t, running, found[len(found)-1].Level == OK)
+	}
+}
+
+// The ports of a node in another network namespace cannot be dialled from here.
+func TestPortsInAnotherNamespace(t *testing.T) {
+	for other, level := range map[bool]Level{true: OK, false: Fault} {
+		s, _ := healthy(t)
+		s.API = "unix:/run/api"
+		s.Probes.Dial = func(context.Context, string, string) error { return errors.New("connection refused") }
+		s.Probes.OtherNetwork = func(_ context.Context, socket string) bool { return other && socket == "/run/api" }
+		var f findings
+		s.ports(t.Context(), &f)
+		require.Len(t, f, 1)
+		require.Equal(t, level, f[0].Level)
+		require.Equal(t, other, strings.Contains(f[0].Text, "another network namespace"))
+	}
+	t.Chdir(t.TempDir()) // the path of a socket is short
+	require.False(t, Machine.OtherNetwork(t.Context(), "api"), "nobody listens")
+	l, err := net.Listen("unix", "api")
+	require.NoError(t, err)
+	defer l.Close()
+	require.False(t, Machine.OtherNetwork(t.Context(), "api"), "this process listens")
+}

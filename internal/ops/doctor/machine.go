@@ -175,12 +175,26 @@ func (s *Subject) process(f *findings) {
 	}
 }
 
+// relayProcess reports whether a relay runs. A relay has no group key, and no API that tells more.
+func (s *Subject) relayProcess(f *findings) {
+	const check = "process"
+	if s.Running {
+		f.ok(check, "%s is the directory of a relay, and a process holds it; `logmesh doctor` on a node says whether the relay serves it", s.Data)
+		return
+	}
+	f.warn(check, "start it with `logmesh relay --data "+shell.Quote(s.Data)+"`", "%s is the directory of a relay, and no process holds it", s.Data)
+}
+
 const dialTime = 2 * time.Second
 
 // ports checks whether a running node can be reached on its listen addresses. If the
 // node does not run, it checks whether the ports are free.
 func (s *Subject) ports(ctx context.Context, f *findings) {
 	const check = "port"
+	if socket, ok := strings.CutPrefix(s.API, "unix:"); ok && s.Node != nil && len(s.Listen) > 0 && s.Probes.OtherNetwork(ctx, socket) {
+		f.ok(check, "not tried: the node runs in another network namespace, as in a container")
+		return
+	}
 	for _, text := range s.Listen {
 		network, addr, err := p2p.Endpoint(text)
 		switch {
