@@ -102,7 +102,7 @@ func (ps *paths) dialBeside(ctx context.Context, p peer.ID) {
 				dialled = []ma.Multiaddr{c.RemoteMultiaddr()}
 			}
 		}
-		routes := ps.spareRoutes(p, conns, time.Since(began) >= guessDelay)
+		routes := ps.spareRoutes(p, conns, n.nodes.heardSince(p, began))
 		dials := slices.Concat(n.addrDials(p, dialled, take), n.circuitDials(p, routes, take))
 		attempt, cancel := context.WithTimeout(ctx, circuitTime+20*n.liveness.roundTrip(p))
 		err := firstOf(attempt, relayDelay, []dial{
@@ -116,14 +116,14 @@ func (ps *paths) dialBeside(ctx context.Context, p peer.ID) {
 }
 
 // spareRoutes returns the relays through which to dial a silent peer. There are none while the relay of a circuit answers. On a network
-// without NAT, relays are guessed only if the direct addresses have long been silent.
-func (ps *paths) spareRoutes(p peer.ID, conns []network.Conn, long bool) []route {
+// without NAT, relays are guessed only if the peer runs: gossip has brought an announcement since it fell silent.
+func (ps *paths) spareRoutes(p peer.ID, conns []network.Conn, runs bool) []route {
 	n := ps.net
 	if slices.ContainsFunc(conns, func(c network.Conn) bool { return relayedConn(c) && !n.liveness.silent(relayOfConn(c)) }) {
 		return nil
 	}
 	routes := n.routesTo(p, nil)
-	if long || n.relays.hidden() {
+	if runs || n.relays.hidden() {
 		routes = n.guessRoutes(p, routes)
 	}
 	return slices.DeleteFunc(routes, func(r route) bool { return n.liveness.silent(r.relay) })

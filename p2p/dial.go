@@ -22,7 +22,7 @@ const (
 	// relayDelay is the head start of direct addresses before a relay, and that of a relay before the next one.
 	relayDelay = 300 * time.Millisecond
 	// guessDelay is the head start of direct addresses if nothing suggests a NAT. QUIC has its turn within it.
-	guessDelay = quicDelay + time.Second
+	guessDelay = 2 * quicDelay
 	// circuitTime bounds the dial of a circuit, beside twenty round trips to its relay.
 	circuitTime   = 3 * time.Second
 	maxResolved   = 4 // addresses of one DNS name
@@ -46,7 +46,7 @@ func (n *Net) connect(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) erro
 		}
 	}()
 	var directErr, relayErr error
-	guessAt := time.Now().Add(guessDelay)
+	guessAt, announced := time.Now().Add(guessDelay), n.nodes.heardSince(p, time.Now().Add(-silence))
 	waits := backoff{first: relayDelay, most: time.Second}
 	for wait := n.headStart(p, addrs); directErr == nil; wait = waits.wait() {
 		select {
@@ -60,7 +60,8 @@ func (n *Net) connect(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) erro
 			return nil
 		}
 		routes := n.routesTo(p, addrs)
-		if directErr != nil || time.Now().After(guessAt) || n.relays.behindNAT() {
+		// Without NAT a relay helps only if the peer runs, and the addresses that it announces do not lead to it.
+		if n.relays.hidden() || announced && (directErr != nil || time.Now().After(guessAt)) {
 			routes, guessAt = n.guessRoutes(p, routes), time.Now().Add(dialTimeout)
 		}
 		if len(routes) > 0 && ctx.Err() == nil && !n.connected(p) {

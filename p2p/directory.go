@@ -171,6 +171,13 @@ func (d *directory) find(p peer.ID) (e *entry, met bool) {
 	return d.nodes[p], d.met[p]
 }
 
+// heardSince reports whether a peer that is not lost has announced itself after a time.
+func (d *directory) heardSince(p peer.ID, t time.Time) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.nodes[p] != nil && d.nodes[p].heard.After(t) && !d.lost[p]
+}
+
 func (d *directory) allLost() []peer.ID {
 	d.mu.Lock()
 	defer d.mu.Unlock()

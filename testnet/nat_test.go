@@ -147,7 +147,7 @@ func TestNATOneNetwork(t *testing.T) {
 			for _, n := range []*node{a, b} {
 				n.until("misses a member", func(st logmesh.Status) bool { return len(st.Unreachable) > 0 })
 			}
-			<-time.After(5 * time.Second) // a node looks for relays when a member has been away for 3 s
+			<-time.After(5 * time.Second) // the others dial it meanwhile
 			c.start()
 			allWrite(a, b, c)
 			allWell(a, b, c)

@@ -39,7 +39,7 @@ func TestCopyBehindRouter(t *testing.T) {
 				b := w.home(nil, p)
 				b.firewall.Block(a.place)
 				w.configure(false, a, b)
-				w.within(5*time.Second, "a bond through the server", through(p, a, b))
+				w.within(meetTime, "a bond through the server", through(p, a, b))
 				ctx, cancel := context.WithCancel(t.Context())
 				var calls sync.WaitGroup
 				defer calls.Wait()

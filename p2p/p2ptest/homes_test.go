@@ -21,6 +21,10 @@ import (
 	"github.com/logmesh/logmesh/status"
 )
 
+// meetTime is how long two homes need to meet. Their firewalls do not show as a NAT does, so each waits for an announcement of
+// the other, and then for the direct addresses.
+const meetTime = 30 * time.Second
+
 // world has servers, and homes behind firewalls, in virtual time. A round trip takes 40 ms.
 type world struct {
 	t     *testing.T

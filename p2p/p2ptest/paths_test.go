@@ -22,7 +22,7 @@ func TestRelayedPeersGoDirect(t *testing.T) {
 		p := w.server(nil)
 		a, b := w.homes(p)
 		w.configure(false, p, a, b)
-		w.within(5*time.Second, "a bond through the server", through(p, a, b))
+		w.within(meetTime, "a bond through the server", through(p, a, b))
 		w.within(5*time.Second, "a reason", func() bool { return a.path(b).PunchError != "" && b.path(a).PunchError != "" })
 		require.Equal(t, "relay", a.path(b).Transport)
 		require.Contains(t, a.path(b).PunchError, "no packet got through")
@@ -55,7 +55,7 @@ func TestMoveLosesNothing(t *testing.T) {
 		p := w.server(nil)
 		a, b := w.homes(p)
 		w.configure(false, p, a, b)
-		w.within(5*time.Second, "a bond through the server", through(p, a, b))
+		w.within(meetTime, "a bond through the server", through(p, a, b))
 		called := make(chan error)
 		go func() {
 			_, err := a.group.Call(t.Context(), b.net.ID(), &codec.Members{})
@@ -89,7 +89,7 @@ func TestGossipOutlastsFiftyChanges(t *testing.T) {
 		w.nodes = w.nodes[1:]
 		w.configure(false, a, b)
 		w.nodes = append(w.nodes, p)
-		w.within(5*time.Second, "a bond through the server", through(p, a, b))
+		w.within(meetTime, "a bond through the server", through(p, a, b))
 		for change := uint64(1); change <= 50; change++ {
 			if change%2 == 1 {
 				a.firewall.Block()
@@ -117,7 +117,7 @@ func TestDeadPathWithoutAGroup(t *testing.T) {
 		}
 		_, err := b.net.Mesh().Listen("function/wait", func(_ mesh.Peer, c io.ReadWriteCloser) { _, _ = io.Copy(io.Discard, c) })
 		require.NoError(t, err)
-		w.within(20*time.Second, "relayed, also if the first announcements are lost", func() bool { return a.path(b).Relay != "" })
+		w.within(meetTime, "relayed", func() bool { return a.path(b).Relay != "" })
 		a.firewall.Block()
 		w.within(15*time.Second, "direct", func() bool {
 			return a.path(b).Peer != "" && a.path(b).Relay == "" && p.net.Counts().Relay.Circuits == 0
@@ -136,7 +136,7 @@ func TestRelayHangs(t *testing.T) {
 		q := w.server(nil, p)
 		a, b := w.homes(p, q)
 		w.configure(false, p, q, a, b)
-		w.within(15*time.Second, "a spare relay", func() bool { return a.answers(b) && a.path(b).SpareRelays == 1 })
+		w.within(meetTime, "a spare relay", func() bool { return a.answers(b) && a.path(b).SpareRelays == 1 })
 		if a.path(b).Relay == q.net.ID() {
 			p, q = q, p
 		}
@@ -152,7 +152,7 @@ func TestLateServerBecomesARelay(t *testing.T) {
 		p := w.server(nil)
 		a, b := w.homes(p)
 		w.configure(false, p, a, b)
-		w.within(5*time.Second, "a bond through the server", through(p, a, b))
+		w.within(meetTime, "a bond through the server", through(p, a, b))
 		time.Sleep(15 * time.Second) // in a bubble
 		q := w.server(nil, p)
 		w.configure(false, p, a, b, q)
@@ -256,7 +256,7 @@ func TestFullLineIsNoDeadPath(t *testing.T) {
 		w.link.Down = Mbit / 2
 		a, b := w.homes(p)
 		w.configure(false, p, a, b)
-		w.within(5*time.Second, "a bond through the server", through(p, a, b))
+		w.within(meetTime, "a bond through the server", through(p, a, b))
 		s, err := a.group.OpenSync(t.Context(), b.net.ID())
 		require.NoError(t, err)
 		const size = 400 << 10
@@ -285,7 +285,7 @@ func TestSharedLineIsNoDeadPath(t *testing.T) {
 			others = append(others, w.home(nil, p, q))
 		}
 		w.configure(false, w.nodes...)
-		time.Sleep(20 * time.Second) // in a bubble
+		time.Sleep(meetTime) // in a bubble
 		const size = 400 << 10
 		for _, b := range others {
 			s, err := a.group.OpenSync(t.Context(), b.net.ID())
@@ -309,7 +309,7 @@ func TestOneHalfOfACircuitDies(t *testing.T) {
 		q := w.server(nil, p)
 		a, b := w.homes(p, q)
 		w.configure(false, p, q, a, b)
-		w.within(15*time.Second, "a spare relay", func() bool { return a.answers(b) && a.path(b).SpareRelays == 1 })
+		w.within(meetTime, "a spare relay", func() bool { return a.answers(b) && a.path(b).SpareRelays == 1 })
 		if a.path(b).Relay == q.net.ID() {
 			p, q = q, p
 		}
