@@ -60,8 +60,9 @@ func (n *Net) connect(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) erro
 			return nil
 		}
 		routes := n.routesTo(p, addrs)
-		// Without NAT a relay helps only if the peer runs, and the addresses that it announces do not lead to it.
-		if n.relays.hidden() || announced && (directErr != nil || time.Now().After(guessAt)) {
+		// Without NAT a relay helps only if the peer runs, and the addresses that it announces do not lead to it. A node
+		// that hears no gossip cannot tell.
+		if n.relays.hidden() || (announced || n.nodes.empty()) && (directErr != nil || time.Now().After(guessAt)) {
 			routes, guessAt = n.guessRoutes(p, routes), time.Now().Add(dialTimeout)
 		}
 		if len(routes) > 0 && ctx.Err() == nil && !n.connected(p) {

@@ -178,6 +178,13 @@ func (d *directory) heardSince(p peer.ID, t time.Time) bool {
 	return d.nodes[p] != nil && d.nodes[p].heard.After(t) && !d.lost[p]
 }
 
+// empty reports whether no announcement has arrived lately.
+func (d *directory) empty() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.nodes) == 0
+}
+
 func (d *directory) allLost() []peer.ID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
