@@ -136,9 +136,31 @@ func (c *coordinator) updateTarget() {
 		c.arrived() // this ledger has more than the agreed blocks
 	case agreed && root.Blocks == s.from && c.lacks():
 		// The voters have more, but do not agree on it yet. See waitForVoters.
-	case agreed && root.Blocks >= s.from:
+	case agreed && root.Blocks >= s.from && !c.gathers(root):
 		c.aim(root)
 	}
+}
+
+// gathers reports whether the first leases wait for the offers of further voters. Connections through relays come up some
+// moments apart. The first peer would get all work of a short catch-up, although its uplink may be that of a home.
+func (c *coordinator) gathers(root codec.SizedRoot) bool {
+	s := c.s
+	awaited := func(m codec.Member) bool {
+		_, offered := s.offers[m.Peer]
+		return m.Role == codec.RoleVoter && m.Peer != c.self && !offered
+	}
+	if s.aimed || root.Blocks <= s.from+1 || !slices.ContainsFunc(s.members, awaited) || c.relayed == nil || !c.relayed() {
+		return false
+	}
+	if s.gatherEnd.IsZero() {
+		s.gatherEnd = c.sched.Now().Add(gatherTime)
+		c.inSession(gatherTime, func() {
+			if s.agree != nil && s.search == nil {
+				c.updateTarget()
+			}
+		})
+	}
+	return c.sched.Now().Before(s.gatherEnd)
 }
 
 // aim moves the plan's target to an agreed root.

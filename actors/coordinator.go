@@ -16,6 +16,7 @@ const (
 	publishEvery   = 100 * time.Millisecond
 	askAtOnce      = 16                     // number of peers that are asked over a stream at once, without waiting for gossip
 	askDirectly    = 300 * time.Millisecond // after this time, bonded peers without an offer are asked over a stream
+	gatherTime     = 300 * time.Millisecond // longest wait for all voters behind NAT, after a majority has agreed
 	checkEvery     = time.Second            // interval at which the voters are asked for their heads
 	reportEvery    = 5 * time.Second        // interval of the reports about a session
 	repairPatience = 20 * time.Second       // how long a damaged block may have no holder before the log begins behind it
@@ -55,6 +56,7 @@ type coordinator struct {
 	storer        *address
 	nonce         func() uint64
 	trust         codec.SizedRoot // a root that the operator configured; 0 blocks: none
+	relayed       func() bool     // see Config.Relayed
 	plain         bool            // never ask for compressed blocks
 	window        int64           // size of each plan's window
 	archive       bool            // this node keeps the whole log, and so it fetches the state only if there is no other way

@@ -214,6 +214,24 @@ func TestSyncFromAll(t *testing.T) {
 	})
 }
 
+// Behind NAT the first leases wait a moment for the last voter, and no longer if it is away.
+func TestSyncGathersVotersBehindNAT(t *testing.T) {
+	log := newLog(t, 20, 1000, "a")
+	synctest.Test(t, func(t *testing.T) {
+		peers := members(log, 3, 20)
+		x := newSyncer(t, peers...)
+		x.coord.relayed = func() bool { return true }
+		peers[2].set(func(p *fakePeer) { p.shutDown = true })
+		x.want(syncWanted{why: "test"})
+		time.Sleep(gatherTime - time.Millisecond) // in a bubble
+		synctest.Wait()
+		for _, p := range peers {
+			p.set(func(p *fakePeer) { require.Zero(t, p.served) })
+		}
+		x.requireDone(time.Second, log, 20)
+	})
+}
+
 // The ledger's old blocks belong to another log than the voters'. The session finds the
 // first block that differs before Raft adopts anything. The ledger can be opened again
 // with its old blocks.

@@ -29,14 +29,15 @@ type syncSession struct {
 	aimed       bool          // it is known whether there are blocks to fetch
 	finished    bool          // the plan has finished
 
-	state    *stateFetch        // nil: it fetches blocks
-	agree    *catchup.Agreement // nil: the voters are not known, or this is a repair
-	votersAt codec.Index        // of the configuration from which the voters come
-	members  []codec.Member     // of that configuration
-	asking   map[codec.PeerID]bool
-	asked    map[codec.PeerID]uint64 // the last size for which each voter was asked
-	root     codec.SizedRoot         // the plan's root
-	silent   time.Time               // when enough voters were last heard, or first missed
+	state     *stateFetch        // nil: it fetches blocks
+	agree     *catchup.Agreement // nil: the voters are not known, or this is a repair
+	votersAt  codec.Index        // of the configuration from which the voters come
+	members   []codec.Member     // of that configuration
+	asking    map[codec.PeerID]bool
+	asked     map[codec.PeerID]uint64 // the last size for which each voter was asked
+	root      codec.SizedRoot         // the plan's root
+	gatherEnd time.Time               // see gathers
+	silent    time.Time               // when enough voters were last heard, or first missed
 
 	search    *catchup.Search // for the first block that differs
 	searchEnd time.Time

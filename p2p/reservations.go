@@ -237,6 +237,9 @@ func (r *reservations) hidden() bool {
 	return r.net.paths.needsRelay() || slices.ContainsFunc(r.held(), func(c network.Conn) bool { return overWebSocket(c.RemoteMultiaddr()) })
 }
 
+// UsesRelays reports whether this node is behind NAT, or has a connection for which it has needed a relay.
+func (n *Net) UsesRelays() bool { return n.relays.behindNAT() || n.paths.needsRelay() }
+
 // addrs returns the addresses at which relays lead to this node, best first. A node that is not hidden names only
 // keyless relays, of which the other members may not know.
 func (r *reservations) addrs() (out []ma.Multiaddr) {
