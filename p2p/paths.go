@@ -221,10 +221,11 @@ func (ps *paths) answers(c network.Conn) bool {
 func (ps *paths) supersede(c network.Conn) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	if x := ps.of(c); x.superseded == nil {
+	x := ps.of(c)
+	if x.superseded == nil {
 		x.superseded = make(chan struct{})
-		close(x.superseded)
-	} else if !isClosed(x.superseded) {
+	}
+	if !isClosed(x.superseded) {
 		close(x.superseded)
 	}
 }
