@@ -34,7 +34,7 @@ func TestMain(m *testing.M) {
 
 var secret = []byte("the secret of a group")
 
-// Nothing dials these addresses: they are only stored.
+// The tests store these addresses, and never dial them.
 const (
 	direct  = "/ip4/192.168.7.7/tcp/4001"
 	relayed = "/ip4/192.168.7.8/tcp/4001/p2p/QmYyQSo1c1Ym7orWxLYvCrM2EmxFTANf8wXmmE7DWjhx5N/p2p-circuit"

@@ -231,7 +231,7 @@ func TestMoveIsInterrupted(t *testing.T) {
 	}
 }
 
-// A peer without a connection cannot move, and so cannot pass the limit of consumers or take another's items.
+// A peer without a connection cannot move. A move would pass the limit of consumers, or take another peer's items.
 func TestMoveOfAnotherPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFeed(t, mesh.Stream[int]{Name: "s", MaxConsumers: 1}, 0)

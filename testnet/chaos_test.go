@@ -65,7 +65,7 @@ func TestChaos(t *testing.T) {
 	runChaos(t, l)
 }
 
-// N11, N12: the same with one node on a server, and the others in homes whose routers forget and get other addresses.
+// N11, N12: chaos with one node on a server. The other nodes are in homes whose routers forget and get other addresses.
 func TestNATChaos(t *testing.T) {
 	if *nat || *work != "" {
 		t.Skip("these flags are for TestChaos")
