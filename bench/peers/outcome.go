@@ -10,7 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/logmesh/logmesh/internal/testing/bench/stage"
+	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 )
 
 // sample is the result of one run of a row.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/logmesh/logmesh/internal/testing/bench/stage"
+	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 )
 
 // member is one side of a row, in its own process.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/logmesh/logmesh/internal/testing/bench/stage"
+	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 )
 
 // row is one line of the table.

@@ -3,7 +3,7 @@ package main
 import (
 	"math/rand/v2"
 
-	"github.com/logmesh/logmesh/internal/testing/bench/stage"
+	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 )
 
 // work is the task of every row: an empty follower fetches a log with the given number

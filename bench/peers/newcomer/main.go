@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/logmesh/logmesh/bench/peers/ours"
-	"github.com/logmesh/logmesh/internal/testing/bench/stage"
+	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 )
 
 func main() {

@@ -28,7 +28,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/logmesh/logmesh"
-	"github.com/logmesh/logmesh/internal/testing/bench/stage"
+	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 	"github.com/logmesh/logmesh/mesh"
 )
 

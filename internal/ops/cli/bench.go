@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/logmesh/logmesh/internal/testing/bench"
+	"github.com/logmesh/logmesh/internal/ops/bench"
 )
 
 // benchPart is the hidden command with which a bench starts copies of this program.

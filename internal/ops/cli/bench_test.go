@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/logmesh/logmesh/internal/testing/bench"
+	"github.com/logmesh/logmesh/internal/ops/bench"
 	"github.com/logmesh/logmesh/internal/testing/longtest"
 )
 

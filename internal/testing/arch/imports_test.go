@@ -71,9 +71,9 @@ var layers = []layer{
 		"codec", "internal/engine/access", "internal/engine/state", "internal/engine/consensus", "internal/engine/catchup", "internal/engine/groupdir", "internal/engine/ledger", "internal/testing/sim/disk", "actors",
 	}},
 	{"internal/testing/sim/disk", []string{"codec", "internal/engine/ledger"}},
-	{"internal/testing/bench/stage", nil},
-	{"internal/testing/bench", []string{
-		"internal/testing/bench/stage", "codec", "internal/ops/kv", "internal/engine/openfiles", "internal/engine/state/...", "internal/engine/consensus", "internal/engine/groupdir", "internal/engine/ledger", "p2p", ".",
+	{"internal/ops/bench/stage", nil},
+	{"internal/ops/bench", []string{
+		"internal/ops/bench/stage", "codec", "internal/ops/kv", "internal/engine/openfiles", "internal/engine/state/...", "internal/engine/consensus", "internal/engine/groupdir", "internal/engine/ledger", "p2p", ".",
 	}},
 	{"internal/ops/config", []string{"internal/engine/text"}},
 	{"internal/ops/logging", nil},
@@ -99,7 +99,7 @@ var layers = []layer{
 // testsMay has more packages that test files may import: machines for tests, and
 // packages that run nodes, damage a ledger, attack a node or measure a disk. They may also
 // import their own package and those below it.
-var testsMay = []string{"codec", "status", "machine/...", "mesh/...", "collections", "internal/engine/state", "internal/engine/value", "internal/engine/pipe", "internal/engine/ledger/ledgertest", "p2p/p2ptest", "internal/testing/bench", "internal/testing/golden", "internal/testing/longtest", "logmeshtest"}
+var testsMay = []string{"codec", "status", "machine/...", "mesh/...", "collections", "internal/engine/state", "internal/engine/value", "internal/engine/pipe", "internal/engine/ledger/ledgertest", "p2p/p2ptest", "internal/ops/bench", "internal/testing/golden", "internal/testing/longtest", "logmeshtest"}
 
 // clientTestsMay has the packages with which the tests of the client serve the API.
 var clientTestsMay = []string{".", "internal/ops/api"}
@@ -188,7 +188,7 @@ func libraryRooms(s source) []string {
 			if !strings.HasPrefix(p, r.library) || (within(s.dir(), r.dir+"/...") || within(s.dir(), r.also...)) {
 				continue
 			}
-			if r.part != "" && strings.Contains(p, r.part) && (s.isTest() || within(s.dir(), "internal/ops/cli", "internal/testing/bench", "internal/engine/datadir", "internal/engine/groupdir")) {
+			if r.part != "" && strings.Contains(p, r.part) && (s.isTest() || within(s.dir(), "internal/ops/cli", "internal/ops/bench", "internal/engine/datadir", "internal/engine/groupdir")) {
 				continue
 			}
 			out = append(out, s.at(spec.Pos(), "%s is known to package %s only: %s", p, r.dir, r.instead))

@@ -15,7 +15,7 @@ import (
 // So each fact has the same key in all records.
 func logKeys(known map[string]bool) func(source) []string {
 	return func(s source) (out []string) {
-		if s.isTest() || within(s.dir(), "internal/testing/bench", "bench/...", "testnet/...", "internal/testing/virtual", "p2p/p2ptest") {
+		if s.isTest() || within(s.dir(), "internal/ops/bench", "bench/...", "testnet/...", "internal/testing/virtual", "p2p/p2ptest") {
 			return nil
 		}
 		ast.Inspect(s.file, func(n ast.Node) bool {

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/internal/ops/bench"
 	"github.com/logmesh/logmesh/internal/ops/kv"
-	"github.com/logmesh/logmesh/internal/testing/bench"
 )
 
 // BenchmarkWrite measures acknowledged writes of a group of three voters, each

@@ -8,7 +8,7 @@ import (
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/internal/engine/state"
-	"github.com/logmesh/logmesh/internal/testing/bench/stage"
+	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 )
 
 // logSpec describes a log. It has a founding, the admissions of the other voters, the

@@ -7,7 +7,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/logmesh/logmesh/codec"
-	"github.com/logmesh/logmesh/internal/testing/bench/stage"
+	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 )
 
 // CatchupResult is the result of a measurement. With several runs it has the medians.

@@ -13,7 +13,7 @@ import (
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/ledger"
 	"github.com/logmesh/logmesh/internal/engine/state"
-	"github.com/logmesh/logmesh/internal/testing/bench/stage"
+	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 	"github.com/logmesh/logmesh/p2p"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/state/disk"
-	"github.com/logmesh/logmesh/internal/testing/bench/stage"
+	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 )
 
 // CatchupConfig configures the measurement of a catch-up.

@@ -9,8 +9,8 @@ import (
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
+	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 	"github.com/logmesh/logmesh/internal/ops/kv"
-	"github.com/logmesh/logmesh/internal/testing/bench/stage"
 )
 
 // member is a voter. It has the log of a catch-up from the start (open, write, start), or

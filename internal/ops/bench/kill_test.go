@@ -16,8 +16,8 @@ import (
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/state"
+	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 	"github.com/logmesh/logmesh/internal/ops/kv"
-	"github.com/logmesh/logmesh/internal/testing/bench/stage"
 	"github.com/logmesh/logmesh/internal/testing/longtest"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
-	"github.com/logmesh/logmesh/internal/testing/bench/stage"
+	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 	"github.com/logmesh/logmesh/p2p"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 	"github.com/logmesh/logmesh/internal/ops/kv"
-	"github.com/logmesh/logmesh/internal/testing/bench/stage"
 )
 
 // joiner is the empty node that catches up. It can also use the directory of another

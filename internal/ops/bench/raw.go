@@ -8,7 +8,7 @@ import (
 	"io"
 	"log/slog"
 
-	"github.com/logmesh/logmesh/internal/testing/bench/stage"
+	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 	"github.com/logmesh/logmesh/p2p"
 )
 

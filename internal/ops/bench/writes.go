@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 	"github.com/logmesh/logmesh/internal/ops/kv"
-	"github.com/logmesh/logmesh/internal/testing/bench/stage"
 )
 
 // writeBytes is the size of a written value in bytes.

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/logmesh/logmesh/codec"
-	"github.com/logmesh/logmesh/internal/testing/bench/stage"
+	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 )
 
 // WriteConfig configures the measurement of writes: values of writeBytes for a
