@@ -28,7 +28,7 @@ var norun = map[string]map[string]string{
 		"logmesh run --found": "it needs a server and routers: testnet/nat_test.go has them",
 		"logmesh run --join":  "the same",
 	},
-	"docs/operating.md": {
+	"docs/security.md": {
 		"logmesh run --http-host": "it needs a proxy: the tests of internal/ops/api and internal/ops/web have one",
 	},
 	"docs/recovery.md": {

@@ -64,7 +64,7 @@ func TestMain(m *testing.M) {
 //	manager FILE                is a service manager: sets $NOTIFY_SOCKET, and writes what it is told into a file
 //	deployed SCRAPE             checks that a scrape has what the rules and the dashboard of deploy/ read
 //	certificate CERT KEY TIME   writes a certificate for 127.0.0.1 that is its own CA, and ends after a time such as 24h
-//	nginx DIR                   starts nginx as docs/operating.md says, before the node in DIR, and sets $PROXY
+//	nginx DIR                   starts nginx as docs/security.md says, before the node in DIR, and sets $PROXY
 //	webserver                   starts a server that is no node, and sets $WEB
 func TestCommands(t *testing.T) {
 	t.Parallel()
@@ -76,7 +76,7 @@ func TestCommands(t *testing.T) {
 			env.Setenv("XDG_DATA_HOME", filepath.Join(env.WorkDir, "xdg"))
 			env.Setenv("HOME", env.WorkDir)
 			env.Setenv("ERRORS", listed)
-			env.Setenv("MANUAL", filepath.Join(filepath.Dir(listed), "operating.md"))
+			env.Setenv("MANUAL", filepath.Join(filepath.Dir(listed), "security.md"))
 			env.Setenv("CR", "\r")
 			return nil
 		},
