@@ -18,9 +18,9 @@ import (
 // ephemeralEvery is how often a node checks that the group still knows whether the node is ephemeral.
 const ephemeralEvery = time.Minute
 
-// operatorLease is how long the leader of a restricted group writes no permission to return after a request that takes
+// returnDelay is how long the leader of a restricted group writes no permission to return after a request that takes
 // rights away. Otherwise a member could save its right by leaving. The operator repeats the request until it is done.
-const operatorLease = 2 * time.Second
+const returnDelay = 2 * time.Second
 
 // removeAbsent removes one member that is away for good, if there is one. The note has to be applied first.
 func (r *raftActor) removeAbsent() {
@@ -37,7 +37,7 @@ func (r *raftActor) removeAbsent() {
 	case !noted(m.RaftID) || r.lacksReturn(m):
 		r.log.Info("a member is away for good, and is removed", "peer", m.Peer, "why", why)
 		r.write(func(tx *state.Tx) {
-			tx.Note(state.Absent, m.RaftID)
+			tx.Remember(state.Absent, m.RaftID)
 			tx.Forget(state.Ephemeral, m.RaftID)
 			if r.core.Configuration().Restricted {
 				access.LetReturn(tx, r.ledger.LogID(), m)
@@ -100,7 +100,7 @@ func (r *raftActor) prepareChange(peer codec.PeerID, change codec.Message) (wait
 		}
 	}
 	if config.Restricted {
-		r.returnsAfter = r.sched.Now().Add(operatorLease)
+		r.returnsAfter = r.sched.Now().Add(returnDelay)
 	}
 	return wait
 }
@@ -159,7 +159,7 @@ func (r *raftActor) noteEphemeral() {
 	case known == r.ephemeral:
 		r.ephemeralAt = now.Add(ephemeralEvery)
 	case r.ephemeral:
-		r.write(func(tx *state.Tx) { tx.Note(state.Ephemeral, id) })
+		r.write(func(tx *state.Tx) { tx.Remember(state.Ephemeral, id) })
 	default:
 		r.write(func(tx *state.Tx) { tx.Forget(state.Ephemeral, id) })
 	}

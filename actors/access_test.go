@@ -207,7 +207,7 @@ func TestOwnRowsAreForOperators(t *testing.T) {
 		from, to := state.AllRows()
 		for _, f := range []func(*state.Tx){
 			func(tx *state.Tx) { access.Invite(tx, access.Invitation{Name: "web"}) },
-			func(tx *state.Tx) { tx.Note(state.Absent, 1) },
+			func(tx *state.Tx) { tx.Remember(state.Absent, 1) },
 			func(tx *state.Tx) { tx.Clear(from, to) },
 		} {
 			request, err := writer.cfg.State.Request(time.Now(), f)
@@ -402,7 +402,7 @@ func TestReturnNeedsAdmission(t *testing.T) {
 		ask := func() codec.CallStatus {
 			return leader.Called(t.Context(), m.Peer, &codec.Return{RaftID: m.RaftID}).Status
 		}
-		commit(t, leader, func(tx *state.Tx) { tx.Note(state.Absent, m.RaftID) })
+		commit(t, leader, func(tx *state.Tx) { tx.Remember(state.Absent, m.RaftID) })
 		require.Equal(t, codec.CallOK, ask())
 		leader.change(t, &codec.Restrict{})
 		require.Equal(t, codec.CallRefused, ask())

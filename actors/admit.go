@@ -125,7 +125,7 @@ func (r *raftActor) noteVersions() {
 	if len(away)+len(older) > 0 {
 		r.write(func(tx *state.Tx) {
 			for _, id := range away {
-				tx.Note(state.Version5, id)
+				tx.Remember(state.Version5, id)
 			}
 			for _, id := range older {
 				tx.Forget(state.Version5, id)

@@ -69,7 +69,7 @@ func (l *fakeLeader) append(peer codec.PeerID, commands [][]byte) {
 			l.next++
 			l.held = append(l.held, codec.Entry{Index: l.next, Term: 1, Kind: codec.KindCommand, Data: data})
 		}
-		if b.Rest() == 0 {
+		if b.Remaining() == 0 {
 			break
 		}
 		next, err := l.executor.Begin(time.Now())

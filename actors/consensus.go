@@ -112,7 +112,7 @@ type raftActor struct {
 	noting         bool                    // a note is being written
 	abandonNote    func()                  // ends noting; nil: there was no note
 	ephemeralAt    time.Time               // when noteEphemeral reads the row again
-	returnsAfter   time.Time               // see operatorLease
+	returnsAfter   time.Time               // see returnDelay
 	versionsAt     time.Time               // when noteVersions looks again
 	versions       map[codec.RaftID]uint64 // see lastVersion
 	wasMember      bool                    // Raft's configuration has listed this node since it was opened

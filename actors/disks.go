@@ -53,8 +53,8 @@ type disks struct {
 // stays leader: it takes only deletes, and answers reads.
 func (r *raftActor) checkDisks() {
 	now, d := r.sched.Now(), &r.disks
-	spent, st := r.ledger.Spent(now), r.core.Status()
-	r.core.DiskSpent(spent)
+	spent, st := r.ledger.Exhausted(now), r.core.Status()
+	r.core.DiskExhausted(spent)
 	if r.ledger.Full(now) && !r.driver.Saving() { // the horizon is nearer then, and no new block may come to move it
 		if err := r.ledger.MoveHorizon(r.core.Floor()); err != nil {
 			r.fail(err)

@@ -224,7 +224,7 @@ func (x *execution) executed(b *state.Batch) {
 			})
 		})
 	}
-	if b.Rest() > 0 && valid {
+	if b.Remaining() > 0 && valid {
 		x.left = b
 	}
 	x.work()

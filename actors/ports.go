@@ -135,7 +135,7 @@ type Ledger interface {
 	BeginMend() (*ledger.Mend, error)
 	Failed() error
 	Full(now time.Time) bool
-	Spent(now time.Time) bool
+	Exhausted(now time.Time) bool
 	Left(now time.Time) int64
 	Reclaim(full bool)
 	DiskBytes() int64

@@ -48,7 +48,7 @@ func (r *replayer) replace(m replaceState) {
 	r.answerWaiting()
 	r.settle(r.state.Origin(), func() {
 		r.post(func() {
-			if err := r.state.Settled(); err != nil {
+			if err := r.state.MarkAligned(); err != nil {
 				r.die(err)
 				return
 			}
@@ -85,7 +85,7 @@ func (r *raftActor) settle(o *state.Origin, done func()) {
 		r.driver.Close(closedAnswer)
 		r.core, r.driver = nil, nil
 	}
-	err := groupdir.Settle(r.ledger, o)
+	err := groupdir.Align(r.ledger, o)
 	if err == nil && open {
 		err = r.open()
 	}

@@ -65,7 +65,7 @@ func (c *coordinator) wanted(w syncWanted) {
 	}
 	plan.Seed, plan.Prove = plan.Session, !w.repair
 	if w.repair {
-		plan.Patience = repairPatience
+		plan.UnservedTimeout = repairPatience
 	}
 	if w.repair && !c.aimAtHole(&plan, c.filler(w)) {
 		w.reply.send(syncDone{})

@@ -161,7 +161,7 @@ func (c *coordinator) fetchPages() {
 	f.incoming, f.mark = in, f.of.Index
 	s.from, s.root, s.aimed = in.Pages(), codec.SizedRoot{Blocks: f.of.Pages, Root: f.of.Root}, true
 	s.plan = catchup.New(catchup.Config{
-		Session: s.id, Self: c.self, From: s.from, Window: min(pageWindow, c.window), Lease: c.sessions << 32, Seed: s.id, Prove: true, Checkpoint: f.of, Patience: pageWait,
+		Session: s.id, Self: c.self, From: s.from, Window: min(pageWindow, c.window), Lease: c.sessions << 32, Seed: s.id, Prove: true, Checkpoint: f.of, UnservedTimeout: pageWait,
 	})
 	c.reportStart(f.of.Pages)
 	if c.leader != "" {

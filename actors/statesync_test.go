@@ -58,7 +58,7 @@ func TestRebaseWhileReading(t *testing.T) {
 		x.replay.ledger = slow
 		x.replay.missed = func(func(codec.SessionID, uint64) bool) {}
 		x.replay.settle = func(o *state.Origin, done func()) { // raftActor.settle without Raft
-			require.NoError(t, groupdir.Settle(x.ledger, o))
+			require.NoError(t, groupdir.Align(x.ledger, o))
 			done()
 		}
 		require.NoError(t, x.ledger.Release(0, x.log.blocks[:3]))

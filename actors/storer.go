@@ -85,7 +85,7 @@ func (s *storer) enqueue(store func()) {
 // storeWaiting stores the waiting releases in order, as long as the disk has room.
 func (s *storer) storeWaiting() {
 	for len(s.waiting) > 0 {
-		if s.ledger.Spent(s.sched.Now()) {
+		if s.ledger.Exhausted(s.sched.Now()) {
 			s.after(spaceEvery, s.storeWaiting)
 			return
 		}

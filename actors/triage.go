@@ -31,7 +31,7 @@ func (t *triage) add(m execute) {
 // fill adds the next request to a batch, and refuses those for which there is no room at all.
 func (t *triage) fill(x *execution, b *state.Batch, now time.Time) {
 	for t.running == nil && len(t.waiting) > 0 {
-		m, before := t.waiting[0], b.Rest()
+		m, before := t.waiting[0], b.Remaining()
 		t.waiting[0] = execute{}
 		t.waiting = t.waiting[1:]
 		switch left := x.env.ledger.Left(now); {
@@ -39,7 +39,7 @@ func (t *triage) fill(x *execution, b *state.Batch, now time.Time) {
 			m.refuse()
 		case !x.executor.Add(b, m.peer, m.commands): // the client repeats it, when this node has its session
 			m.reply(codec.Answer{Status: codec.CallOK, Leader: x.env.self, Reason: m.full})
-		case b.Rest() == before: // it is in the log already, and has not been committed for a while
+		case b.Remaining() == before: // it is in the log already, and has not been committed for a while
 			m.refuse()
 		case left <= lastRoom:
 			b.Limit(state.RoomForLast)
@@ -54,7 +54,7 @@ func (t *triage) fill(x *execution, b *state.Batch, now time.Time) {
 // executed answers the running proposal, if a batch has come to its request. See Executor.End for valid.
 func (t *triage) executed(b *state.Batch, valid bool, self codec.PeerID) {
 	m := t.running
-	if m == nil || valid && b.Rest() > 0 {
+	if m == nil || valid && b.Remaining() > 0 {
 		return
 	}
 	if t.running = nil; !valid || b.LackedRoom() {

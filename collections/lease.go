@@ -80,11 +80,11 @@ func closedError(ctx context.Context, err error) error {
 // A call that runs as an Update has no answer. It returns the result of its last run also with an error.
 func take[R any](ctx context.Context, call func(context.Context) (R, error), limit time.Duration, giveBack func(context.Context, R)) (r R, asked time.Time, err error) {
 	var outcome func() ([]byte, bool)
-	l := &state.Lease{Asked: time.Now(), Late: func(f func() ([]byte, bool)) { outcome = f }}
+	a := &state.Acquisition{Asked: time.Now(), Late: func(f func() ([]byte, bool)) { outcome = f }}
 	if err := ctx.Err(); err != nil {
-		return r, l.Asked, err
+		return r, a.Asked, err
 	}
-	r, err = call(state.WithLease(ctx, l))
+	r, err = call(state.WithAcquisition(ctx, a))
 	switch late := r; {
 	case outcome != nil:
 		finish(ctx, limit, func(ctx context.Context) {
@@ -96,7 +96,7 @@ func take[R any](ctx context.Context, call func(context.Context) (R, error), lim
 		finish(ctx, limit, func(ctx context.Context) { giveBack(ctx, late) })
 		err = ctx.Err()
 	}
-	return r, l.Asked, err
+	return r, a.Asked, err
 }
 
 // lease renews a lock or job while its holder works.

@@ -157,8 +157,8 @@ func (h *host) Call(ctx context.Context, procedure string, argument []byte) ([]b
 
 // ask sends a call of a procedure to the leader.
 func (h *host) ask(ctx context.Context, request []byte) (state.Outcome, error) {
-	if l := state.LeaseOf(ctx); l != nil {
-		l.Asked = time.Now()
+	if a := state.AcquisitionOf(ctx); a != nil {
+		a.Asked = time.Now()
 	}
 	return h.Execute(ctx, request)
 }

@@ -141,7 +141,7 @@ func (u *update) release(ctx context.Context) {
 	request := (&state.Request{Reserve: u.reserve}).Append(nil)
 	u.reserve.ID = 0
 	go func() {
-		ctx, cancel := context.WithTimeout(state.WithLease(context.WithoutCancel(ctx), nil), roundTrip) // this request takes no lease
+		ctx, cancel := context.WithTimeout(state.WithAcquisition(context.WithoutCancel(ctx), nil), roundTrip) // this request takes no lock or job
 		defer cancel()
 		_, _ = u.host.Execute(ctx, request) // otherwise the reservation ends by itself
 	}()

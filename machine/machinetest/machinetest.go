@@ -102,7 +102,7 @@ func (g *group) run(commands ...[]byte) error {
 		entries, _ := g.executor.End(b)
 		g.log(entries)
 		g.executor.Applied()
-		if left, commands = b, nil; b.Rest() == 0 {
+		if left, commands = b, nil; b.Remaining() == 0 {
 			break
 		}
 	}

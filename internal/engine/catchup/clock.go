@@ -55,7 +55,7 @@ func (p *Plan) next() time.Duration {
 		due(p.ask)
 	}
 	if p.unserved.is {
-		due(p.unserved.since + p.cfg.Patience)
+		due(p.unserved.since + p.cfg.UnservedTimeout)
 	}
 	for _, x := range p.peers {
 		p.deadlines(x, due)

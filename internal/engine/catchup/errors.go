@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// UnservedError reports a block that no peer offered within Config.Patience.
+// UnservedError reports a block that no peer offered within Config.UnservedTimeout.
 type UnservedError struct {
 	Block  uint64        // the lowest such block
 	Peers  int           // connected peers that offered other blocks

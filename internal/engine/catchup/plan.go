@@ -218,7 +218,7 @@ func (p *Plan) finish() bool {
 
 // fail ends the session when a block had no holder for too long.
 func (p *Plan) fail() bool {
-	due := func() bool { return p.unserved.is && p.now-p.unserved.since >= p.cfg.Patience }
+	due := func() bool { return p.unserved.is && p.now-p.unserved.since >= p.cfg.UnservedTimeout }
 	if !due() {
 		return false
 	}

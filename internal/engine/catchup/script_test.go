@@ -123,7 +123,7 @@ func (s *script) begin(d *datadriven.TestData) {
 		Check:  (&world{}).check,
 	}
 	if v := value(d, "patience"); v != "" {
-		cfg.Patience, _ = time.ParseDuration(v)
+		cfg.UnservedTimeout, _ = time.ParseDuration(v)
 	}
 	*s = script{w: s.w, plan: New(cfg), released: cfg.From}
 	s.step(Ticked{})

@@ -303,13 +303,13 @@ func (c *Core) Configuration() codec.Configuration { return c.members }
 // one of the two processes.
 func (c *Core) Suspend(suspended bool) { c.suspended = suspended }
 
-// DiskSpent sets whether our own disk has no room for commands. The Core then drops
+// DiskExhausted sets whether our own disk has no room for commands. The Core then drops
 // appends with commands, so that it never acknowledges entries that it cannot
 // store. Votes, no-ops and changes of the membership are small, and continue. So
 // the group keeps a leader that answers reads.
-func (c *Core) DiskSpent(spent bool) { c.spent, c.allowed = spent, 0 }
+func (c *Core) DiskExhausted(spent bool) { c.spent, c.allowed = spent, 0 }
 
-// Allow lets a member with a spent disk store about this many bytes of commands, until the next call of DiskSpent.
+// Allow lets a member with a spent disk store about this many bytes of commands, until the next call of DiskExhausted.
 func (c *Core) Allow(bytes int64) { c.allowed = bytes }
 
 // needsRoom reports whether an append has new commands, or follows entries that are

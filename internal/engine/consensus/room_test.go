@@ -14,7 +14,7 @@ func TestSpentDiskTakesNoCommands(t *testing.T) {
 	n := trio(t)
 	l := n.leader()
 	full, other := n.nodes[2], n.nodes[3]
-	full.core.DiskSpent(true)
+	full.core.DiskExhausted(true)
 	before := full.core.last()
 	n.propose(600, 8) // more than a leader sends without an answer
 	n.ticks(50)
@@ -26,7 +26,7 @@ func TestSpentDiskTakesNoCommands(t *testing.T) {
 	n.ticks(50)
 	require.Less(t, n.largest, 100, "what it does not take is not sent again and again")
 
-	full.core.DiskSpent(false)
+	full.core.DiskExhausted(false)
 	n.until("it follows", func() bool { return n.follows(full.id) })
 }
 
@@ -34,7 +34,7 @@ func TestSpentDiskTakesNoCommands(t *testing.T) {
 func TestSpentDisksElect(t *testing.T) {
 	n := trio(t)
 	for _, nd := range n.nodes {
-		nd.core.DiskSpent(true)
+		nd.core.DiskExhausted(true)
 	}
 	n.sever(n.leader().id, true)
 	old := n.leader()

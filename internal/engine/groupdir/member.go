@@ -100,10 +100,10 @@ func (m *Member) settle() error {
 	if m.State.Origin() == nil {
 		return nil
 	}
-	if err := Settle(m.Ledger, m.State.Origin()); err != nil {
+	if err := Align(m.Ledger, m.State.Origin()); err != nil {
 		return err
 	}
-	return m.State.Settled()
+	return m.State.MarkAligned()
 }
 
 // Close closes the rows and the log.

@@ -45,8 +45,8 @@ func OriginOf(l Log, at state.Position) (*state.Origin, error) {
 	return o, err
 }
 
-// Settle makes the log fit a state that comes from a checkpoint. Call it while Raft is closed.
-func Settle(l Log, o *state.Origin) error {
+// Align makes the log fit a state that comes from a checkpoint. Call it while Raft is closed.
+func Align(l Log, o *state.Origin) error {
 	if len(l.Holes()) > 0 { // the state has what was in the damaged blocks
 		if _, err := l.Skip(o.At.Index); err != nil {
 			return fmt.Errorf("begin the log behind its damaged blocks: %w", err)

@@ -607,22 +607,22 @@ func TestFull(t *testing.T) {
 	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: DefaultReserve - 1})
 	require.False(t, l.Full(now.Add(spaceEvery-1)))
 	require.True(t, l.Full(now.Add(spaceEvery)))
-	require.False(t, l.Spent(now.Add(spaceEvery)))
+	require.False(t, l.Exhausted(now.Add(spaceEvery)))
 	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: DefaultReserve})
 	require.True(t, l.Full(now.Add(2*spaceEvery)), "its own files grow and shrink by more than that")
 	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: DefaultReserve + DefaultReserve/4})
 	require.False(t, l.Full(now.Add(3*spaceEvery)))
 	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: DefaultReserve/2 - 1})
 	require.True(t, l.Full(now.Add(4*spaceEvery)))
-	require.True(t, l.Spent(now.Add(4*spaceEvery)))
+	require.True(t, l.Exhausted(now.Add(4*spaceEvery)))
 	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: DefaultReserve})
 	require.NoError(t, l.Found(founding()))
-	require.True(t, l.Spent(now.Add(4*spaceEvery)))
+	require.True(t, l.Exhausted(now.Add(4*spaceEvery)))
 	for i := range codec.Index(spaceBytes >> 20) {
 		e := codec.Entry{Index: 2 + i, Term: 1, Kind: codec.KindCommand, Data: make([]byte, 1<<20)}
 		require.NoError(t, l.Save([]codec.Entry{e}, nil, false))
 	}
-	require.False(t, l.Spent(now.Add(4*spaceEvery)))
+	require.False(t, l.Exhausted(now.Add(4*spaceEvery)))
 }
 
 // raw changes records behind the ledger's back.

@@ -50,9 +50,9 @@ func (l *Ledger) Full(now time.Time) bool {
 	return s.full.Load()
 }
 
-// Spent reports whether half of Reserve is used. The member then stops storing entries
+// Exhausted reports whether half of Reserve is used. The member then stops storing entries
 // from others too. The rest is for deletes, votes, no-ops and changes of the membership.
-func (l *Ledger) Spent(now time.Time) bool {
+func (l *Ledger) Exhausted(now time.Time) bool {
 	s := &l.space
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -29,7 +29,7 @@ func TestSpentDiskDropsSpareLogs(t *testing.T) {
 	save()
 	require.Greater(t, logs(), 3)
 	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: DefaultReserve / 3})
-	require.True(t, l.Spent(time.Unix(1, 0)))
+	require.True(t, l.Exhausted(time.Unix(1, 0)))
 	require.Equal(t, 2, logs())
 	for range 5 {
 		crashed := open(t, fs.CrashClone(vfs.CrashCloneCfg{}))
@@ -46,13 +46,13 @@ func TestStartOnASpentDisk(t *testing.T) {
 	fs, now := vfs.NewMem(), time.Unix(1, 0)
 	l := founded(t, fs, 1)
 	fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: DefaultReserve / 3})
-	require.True(t, l.Spent(now))
+	require.True(t, l.Exhausted(now))
 	l = reopen(t, l)
-	require.False(t, l.Spent(now))
+	require.False(t, l.Exhausted(now))
 	require.EqualValues(t, DefaultReserve/3-DefaultReserve/8, l.Left(now))
 	for i := range codec.Index(6) {
 		require.NoError(t, l.Save([]codec.Entry{entry(i+2, 1, 1<<20)}, nil, false))
 	}
-	require.True(t, l.Spent(now))
+	require.True(t, l.Exhausted(now))
 	require.NoError(t, l.Close())
 }

@@ -159,8 +159,8 @@ func (b *Batch) unwatch() {
 	b.watched = false
 }
 
-// Rest returns how many requests the batch has left.
-func (b *Batch) Rest() int { return len(b.jobs) - b.next }
+// Remaining returns how many requests the batch has left.
+func (b *Batch) Remaining() int { return len(b.jobs) - b.next }
 
 // Continue adds the requests that an earlier batch has left. Call it before Run.
 func (b *Batch) Continue(earlier *Batch) {

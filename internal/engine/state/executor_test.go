@@ -22,7 +22,7 @@ func TestOpeningThatWaited(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, x.Add(busy, self, [][]byte{opening(1), opening(2)}))
 	busy.Run(func() bool { return true })
-	require.NotZero(t, busy.Rest())
+	require.NotZero(t, busy.Remaining())
 	x.End(busy)
 	next, err := x.Begin(p.now)
 	require.NoError(t, err)

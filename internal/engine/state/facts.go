@@ -85,8 +85,8 @@ func (s *State) Known(f Fact, id codec.RaftID) (known bool) {
 	return known
 }
 
-// Note adds a fact about a member.
-func (t *Tx) Note(f Fact, id codec.RaftID) { t.Set(f.key(id), cborTrue, factTime) }
+// Remember adds a fact about a member.
+func (t *Tx) Remember(f Fact, id codec.RaftID) { t.Set(f.key(id), cborTrue, factTime) }
 
 // Forget removes a fact about a member.
 func (t *Tx) Forget(f Fact, id codec.RaftID) { t.Delete(f.key(id)) }

@@ -52,7 +52,7 @@ func NewRebuild(files Files, pages Incoming) (*Rebuild, error) {
 		return nil, errors.Join(err, draft.Discard())
 	}
 	r := &Rebuild{draft, rows}
-	if err := rows.Settled(); err != nil { // the log has the checkpoint's index
+	if err := rows.MarkAligned(); err != nil { // the log has the checkpoint's index
 		return nil, errors.Join(err, r.Discard())
 	}
 	return r, nil

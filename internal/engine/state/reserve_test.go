@@ -206,7 +206,7 @@ func TestReservedAfterRefusal(t *testing.T) {
 		require.True(t, l.x.Add(first, reserving, [][]byte{codec.AppendCommand(nil, c)}))
 	}
 	first.Run(func() bool { return true })
-	require.Equal(t, 2, first.Rest())
+	require.Equal(t, 2, first.Remaining())
 	_, valid := l.x.End(first)
 	require.True(t, valid)
 	l.x.Refused(first)

@@ -87,7 +87,7 @@ func (b *Batch) lacksRoom(j *job, e Entry) bool {
 // Limit makes the request that was added last depend on the room. Call it before Run.
 func (b *Batch) Limit(room Room) { b.jobs[len(b.jobs)-1].room = room }
 
-// LackedRoom reports whether there was no room for the last request. Call it when Rest is 0.
+// LackedRoom reports whether there was no room for the last request. Call it when Remaining is 0.
 func (b *Batch) LackedRoom() bool { return b.jobs[len(b.jobs)-1].noRoom }
 
 // Pending returns the size of the entries that are not applied yet, in bytes.

@@ -157,11 +157,11 @@ func (s *State) Replace(now time.Time, store Store) (old Store, err error) {
 }
 
 // Origin returns what the log needs to fit the state, if the state comes from a checkpoint and
-// Settled was not called since. Otherwise it returns nil. Only the goroutine that applies may call it.
+// MarkAligned was not called since. Otherwise it returns nil. Only the goroutine that applies may call it.
 func (s *State) Origin() *Origin { return s.origin }
 
-// Settled says that the log fits the state. Only the goroutine that applies may call it.
-func (s *State) Settled() error {
+// MarkAligned says that the log fits the state. Only the goroutine that applies may call it.
+func (s *State) MarkAligned() error {
 	if err := s.Finish(); err != nil {
 		return err
 	}

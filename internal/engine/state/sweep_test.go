@@ -94,7 +94,7 @@ func (l *sweeper) batch(room Room, updates ...func(*Tx)) {
 		b.Limit(room)
 	}
 	b.Run(nil)
-	require.Zero(l.t, b.Rest())
+	require.Zero(l.t, b.Remaining())
 	commands, valid := l.x.End(b)
 	require.True(l.t, valid)
 	l.pending = append(l.pending, commands...)
@@ -327,10 +327,10 @@ func TestSweepLetsRequestsPass(t *testing.T) {
 	l.x.Add(first, "p", [][]byte{l.command(fill(1, 0))})
 	first.Run(func() bool { return true })
 	l.x.End(first)
-	require.Equal(t, 1, first.Rest())
+	require.Equal(t, 1, first.Remaining())
 	second, err := l.x.Begin(l.now)
 	require.NoError(t, err)
 	second.Continue(first)
 	second.Run(func() bool { return true })
-	require.Zero(t, second.Rest())
+	require.Zero(t, second.Remaining())
 }

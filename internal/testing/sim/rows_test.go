@@ -22,7 +22,7 @@ const flushOdds = 20
 
 func (r rows) Commit(writes []state.Write) error {
 	at, w := state.PositionIn(writes), r.p.m.w
-	if at.Index == 0 { // State.Settled
+	if at.Index == 0 { // State.MarkAligned
 		return r.Memory.Commit(writes)
 	}
 	w.committedTo(r.p.m, at.Index)
@@ -77,7 +77,7 @@ func (p *process) openState() (s *state.State, err error) {
 	}
 	if o := s.Origin(); o != nil {
 		p.m.w.reached["log settled at open"]++
-		return s, errors.Join(groupdir.Settle(p.ledger, o), s.Settled())
+		return s, errors.Join(groupdir.Align(p.ledger, o), s.MarkAligned())
 	}
 	if at := s.At(); at.Index != 0 && !groupdir.Has(p.ledger, at.Index, at.Term) {
 		p.m.w.reached["rows that do not fit the log"]++

@@ -77,7 +77,7 @@ func (m *member) restore(backup []byte) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(groupdir.Settle(store{m.ledger, &process{m: m}}, s.Origin()), s.Settled(), m.rows.Flush())
+	return errors.Join(groupdir.Align(store{m.ledger, &process{m: m}}, s.Origin()), s.MarkAligned(), m.rows.Flush())
 }
 
 // recoverAlone makes the member the only one, in the steps of groupdir.Member.Recover. The entries that the member

@@ -175,8 +175,8 @@ func (s store) ReleaseBlocks(first uint64, blocks []ledger.Block) error {
 
 func (s store) Encoded(number uint64, _ *[]byte) ([]byte, error) { return s.Block(number) }
 
-func (s store) Spent(now time.Time) bool { return s.Full(now) }
-func (s store) Left(time.Time) int64     { return ledger.DefaultReserve }
+func (s store) Exhausted(now time.Time) bool { return s.Full(now) }
+func (s store) Left(time.Time) int64         { return ledger.DefaultReserve }
 
 func (s store) DiskBytes() int64 { return 0 } // not simulated
 

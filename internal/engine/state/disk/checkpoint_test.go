@@ -110,7 +110,7 @@ func TestCheckpoint(t *testing.T) {
 		s, err = disk.Open(fs, "state", 100, quiet, disk.Log{Has: func(codec.Index, codec.Term) bool { return false }})
 		require.NoError(t, err, "the log does not fit yet")
 	}
-	require.NoError(t, s.Settled())
+	require.NoError(t, s.MarkAligned())
 	require.NoError(t, s.Apply(time.Now(), log[at:], nil))
 	require.Equal(t, want, rowsOf(t, s))
 	require.NoError(t, s.Close())

@@ -41,7 +41,7 @@ func TestNoLinks(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, old.Detach())
 	require.Equal(t, from.At(), to.At())
-	require.NoError(t, to.Settled())
+	require.NoError(t, to.MarkAligned())
 	require.NoError(t, c.Discard())
 	require.NoError(t, from.Close())
 	require.NoError(t, to.Close())
