@@ -24,6 +24,9 @@ var norun = map[string]map[string]string{
 	"docs/dht.md": {
 		"logmesh run --data node1": "it needs a DHT: internal/ops/cli/testdata/dht.txtar has one",
 	},
+	"docs/library.md": {
+		"go mod init": "it needs a published version: the next block takes this checkout",
+	},
 	"docs/nat.md": {
 		"logmesh run --found": "it needs a server and routers: testnet/nat_test.go has them",
 		"logmesh run --join":  "the same",
@@ -73,6 +76,9 @@ func TestCommands(t *testing.T) {
 				return
 			}
 			t.Parallel()
+			if name == "docs/library.md" {
+				blocks = withSnippets(t, blocks)
+			}
 			newSession(t, bin, inRepository[name]).play(blocks)
 		})
 	}

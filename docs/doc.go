@@ -18,9 +18,10 @@
 //	```sh norun         not run; norun in commands_test.go says why, for each document
 //	```go file=NAME     a file of that name is written, as it stands. Other languages too
 //
+// The Go blocks of library.md that name no file are run by the go test of that page.
 // All other blocks are not run. In a command, logmesh1:… stands for the ticket that a node
 // printed last. Likewise lmpass_… stands for a pass, and /ip4/203.0.113.7/tcp/4001/p2p/12D3KooW… for
-// the address of a relay.
+// the address of a relay. 127.0.0.1:8001 to 8009 stand for free ports.
 //
 // Sessions can run at the same time. Nodes use a free port for their API unless the
 // command names one. HOME and the XDG directories are in the session's directory. Commands

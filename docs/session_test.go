@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,10 +36,11 @@ type session struct {
 	shells map[string]*shell
 	last   *shell // that of the block before
 	said   []*shell
+	ports  map[string]string // the free address for each one that matches fixedPort
 }
 
 func newSession(t *testing.T, bin string, checkout bool) *session {
-	s := &session{t: t, ctx: t.Context(), dir: t.TempDir(), shells: map[string]*shell{}}
+	s := &session{t: t, ctx: t.Context(), dir: t.TempDir(), shells: map[string]*shell{}, ports: map[string]string{}}
 	if deadline, ok := t.Deadline(); ok {
 		var cancel context.CancelFunc
 		s.ctx, cancel = context.WithDeadline(s.ctx, deadline.Add(-reportTime))
@@ -126,7 +128,21 @@ var placeholders = map[string]*regexp.Regexp{
 	"/ip4/203.0.113.7/tcp/4001/p2p/12D3KooW…": regexp.MustCompile(`join with .* --join (/\S+)`),
 }
 
-// fill replaces each placeholder by the text that was printed last.
+// fixedPort matches the addresses that stand for free ports.
+var fixedPort = regexp.MustCompile(`127\.0\.0\.1:800[1-9]\b`)
+
+// freePort returns the address that this session uses in place of a fixed one.
+func (s *session) freePort(fixed string) string {
+	if s.ports[fixed] == "" {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(s.t, err)
+		s.ports[fixed] = l.Addr().String()
+		require.NoError(s.t, l.Close())
+	}
+	return s.ports[fixed]
+}
+
+// fill replaces each placeholder by the text that was printed last, and each fixed port by a free one.
 func (s *session) fill(script string) string {
 	s.t.Helper()
 	for placeholder, text := range placeholders {
@@ -137,7 +153,7 @@ func (s *session) fill(script string) string {
 		}
 		require.NotContains(s.t, script, placeholder, "nothing of the kind was printed before")
 	}
-	return script
+	return fixedPort.ReplaceAllStringFunc(script, s.freePort)
 }
 
 // expect waits until the last block's shell has printed a text.

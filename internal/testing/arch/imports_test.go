@@ -86,6 +86,7 @@ var layers = []layer{
 	{"logmeshtest", []string{"codec", "machine", "internal/testing/seam", "p2p", "p2p/p2ptest", "."}},
 	{"admin", []string{"internal/ops/api", "internal/ops/metrics", "internal/ops/web", "."}},
 	{"examples/python", []string{"admin", "client"}},
+	{"examples/shop", []string{"admin", "machine", "collections", "."}},
 	{"examples/...", []string{"machine", "mesh", "collections", "."}},
 	{"internal/testing/promises/member", []string{"client", "codec", "machine", "mesh", "collections", "."}}, // a program of a user
 	{"internal/testing/promises", []string{"..."}},
