@@ -50,7 +50,7 @@ func LatestVersion() uint64 { return ClockVersion }
 // ClockVersion is the version from which on voters tell each other their wall clocks.
 const ClockVersion = 6
 
-// NewestVersion is the version that the second release spoke.
+// NewestVersion is the version that logmesh 0.2.0 speaks.
 //
 // Deprecated: use LatestVersion.
 const NewestVersion = 5
@@ -58,7 +58,7 @@ const NewestVersion = 5
 // RestrictedVersion is the version that members of restricted groups have to speak.
 const RestrictedVersion = 5
 
-// ProtocolVersion is the version that the first release spoke.
+// ProtocolVersion is the version that logmesh 0.1.0 speaks.
 //
 // Deprecated: use LatestVersion.
 const ProtocolVersion = 3

@@ -37,7 +37,7 @@ type taken struct {
 	ID    string
 	Tries int
 	Value cbor.RawMessage
-	Lease time.Duration `cbor:",omitzero"` // 0: the caller has asked for none, or the leader runs commit a8dd3db; then it is hold
+	Lease time.Duration `cbor:",omitzero"` // 0: the caller has asked for none, or the leader runs version 0.1.0; then it is hold
 }
 
 const (
@@ -132,7 +132,7 @@ func (q *queue) correct(tx *machine.Tx, stale []urgentKey, room int) {
 
 // renew sets the time from which another worker can take a job. It prolongs only the job's alarm.
 //
-// A worker of commit a8dd3db also calls it after a failure, with the default backoff. Then the job moves to its new time.
+// A worker of version 0.1.0 also calls it after a failure, with the default backoff. Then the job moves to its new time.
 func renew(tx *machine.Tx, a queueArgument) (bool, error) {
 	q := queueAt(a.Queue.table())
 	j, ok := q.jobs.Get(tx, a.ID)

@@ -165,7 +165,7 @@ func TestRunningJobIsNotWritten(t *testing.T) {
 	}
 }
 
-// A failure that a worker of commit a8dd3db reports moves the job to the time of its next try. A renewal that comes after
+// A failure that a worker of version 0.1.0 reports moves the job to the time of its next try. A renewal that comes after
 // a failure does not shorten the backoff.
 func TestRenewalsAndFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

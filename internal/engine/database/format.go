@@ -30,7 +30,7 @@ type FormatError struct {
 func (e *FormatError) Error() string {
 	text := fmt.Sprintf("%s has %s %d, and this program knows %d", e.Dir, e.What, e.Stored, e.Known)
 	if e.Stored < e.Known {
-		return text + ": start the program of commit db6387a on it, and pipe its `logmesh kv scan --json` into `logmesh kv import -` of a new group: " +
+		return text + ": start version 0.0.1 on it, and pipe its `logmesh kv scan --json` into `logmesh kv import -` of a new group: " +
 			"see docs/upgrading.md. Nothing was changed"
 	}
 	return text + ": start the newer program that wrote it. Nothing was changed"

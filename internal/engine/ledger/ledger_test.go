@@ -164,7 +164,7 @@ func TestRestrictedFormat(t *testing.T) {
 func TestUnknownFormat(t *testing.T) {
 	fs := vfs.NewMem()
 	require.NoError(t, open(t, fs).Close())
-	for version, says := range map[uint64]string{1: "commit db6387a", 4: "start the newer program"} {
+	for version, says := range map[uint64]string{1: "version 0.0.1", 4: "start the newer program"} {
 		raw(t, fs, func(db *pebble.DB) {
 			key := single(prefixFormat)
 			require.NoError(t, db.Set(key, withSum(key, fixed(version)), pebble.Sync))

@@ -228,7 +228,7 @@ printable is quoted as in Go. --json prints records that "kv import" reads.
 
 With --lifetimes, the record of a key that expires has the time that is left, as "for". Without it, the
 command warns of such keys, because they would never expire after an import. The "kv import" of the
-commits a8dd3db and 4ab3b7f refuses "for".`,
+versions 0.1.0 and 0.2.0 refuses "for".`,
 		Example: "  logmesh kv scan --keys-only\n  logmesh kv scan src/ --limit 10\n  logmesh kv scan --json --lifetimes > all.ndjson",
 		Args:    optionalArg,
 

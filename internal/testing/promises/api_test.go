@@ -39,7 +39,7 @@ func TestGoAPI(t *testing.T) {
 
 // The packages for users are not private.
 func TestPackagesForUsers(t *testing.T) {
-	for _, name := range []string{"machine", "machine/machinetest", "collections", "mesh", "mesh/meshtest", "client", "admin", "status", "logmeshtest", "codec"} {
+	for _, name := range []string{"machine", "machine/machinetest", "collections", "mesh", "mesh/meshtest", "client", "admin", "dht", "status", "logmeshtest", "codec"} {
 		require.NotRegexp(t, private, "./"+name+".New: removed")
 		page, err := os.ReadFile(filepath.Join(repository, "docs", "upgrading.md"))
 		require.NoError(t, err)

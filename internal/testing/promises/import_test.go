@@ -24,7 +24,7 @@ func TestFirstFormat(t *testing.T) {
 	g.stop(before)
 	_, err := try(t, g.dir, now, "run", "--data", before.Dir)
 	require.ErrorContains(t, err, "`logmesh kv scan --json`")
-	require.ErrorContains(t, err, firstFormat[:7])
+	require.ErrorContains(t, err, "version 0.0.1")
 	require.FileExists(t, filepath.Join(before.Dir, "group.key"))
 	before = g.start("before", old)
 	require.Equal(t, values, g.ask(old, before, "kv", "scan", "--json"), "the refusal changed nothing")

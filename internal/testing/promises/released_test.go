@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// These are the commits of the releases.
+	// These are the commits of the releases 0.1.0 and 0.2.0.
 	first  = "a8dd3db6864975d97dd4923d9b74d16928a74498"
 	second = "4ab3b7fe687adf2afab0d64fc43f22650db9ced2"
 
-	// firstFormat is the last commit that writes the first format of the ledger. Newer versions
+	// firstFormat is the commit of version 0.0.1, which writes the first format of the ledger. Newer versions
 	// refuse its directories.
 	firstFormat = "db6387a65c543818f8c104e896a5bb2ce56cc54c"
 
@@ -29,10 +29,13 @@ const (
 // releases has all releases, oldest first.
 var releases = []string{first, second}
 
+// numbers has the number of each release.
+var numbers = map[string]string{first: "0.1.0", second: "0.2.0"}
+
 // eachRelease runs a subtest for each release.
 func eachRelease(t *testing.T, test func(t *testing.T, commit string)) {
 	for _, commit := range releases {
-		t.Run(commit[:7], func(t *testing.T) { test(t, commit) })
+		t.Run(numbers[commit], func(t *testing.T) { test(t, commit) })
 	}
 }
 
