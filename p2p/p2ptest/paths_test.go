@@ -318,20 +318,24 @@ func TestOneHalfOfACircuitDies(t *testing.T) {
 	})
 }
 
-// The addresses of a member that is away still name a server that was removed.
+// The addresses of a member that is away still name a server that was removed. A node behind a firewall names relays only
+// while it needs one, so a third home stays.
 func TestRemovedServerIsNoRelay(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.server(nil)
 		q := w.server(nil, p)
 		a, b := w.homes(p)
-		w.configure(true, p, q, a, b)
+		a.firewall.Block(b.place, b.place+1)
+		c := w.home(nil, p)
+		w.configure(true, p, q, a, b, c)
 		w.within(30*time.Second, "both name the server", func() bool { return a.names(q) && b.names(q) })
 		time.Sleep(20 * time.Second) // in a bubble
 		w.net.Cut(b.place)
-		w.configure(true, p, a, b)
+		w.configure(true, p, a, b, c)
 		time.Sleep(30 * time.Second) // in a bubble
-		require.False(t, a.names(q))
+		require.True(t, a.answers(c))
 		require.True(t, a.names(p))
+		require.False(t, a.names(q))
 	})
 }
 
