@@ -91,6 +91,7 @@ func (ps *paths) dialBeside(ctx context.Context, p peer.ID) {
 		}
 		return n.adoptDialled(c)
 	}
+	runs := false
 	for waits := (backoff{first: relayDelay, most: 2 * time.Second}); ctx.Err() == nil; sleep(ctx, waits.wait()) {
 		conns := n.host.Network().ConnsToPeer(p)
 		if n.overloaded() || !n.isKnown(p) && !slices.ContainsFunc(conns, carriesMesh) {
@@ -102,7 +103,9 @@ func (ps *paths) dialBeside(ctx context.Context, p peer.ID) {
 				dialled = []ma.Multiaddr{c.RemoteMultiaddr()}
 			}
 		}
-		routes := ps.spareRoutes(p, conns, n.nodes.heardSince(p, began))
+		routes := ps.spareRoutes(p, conns, runs)
+		// An announcement may also mean that an outage has just ended. So the direct addresses get this attempt alone.
+		runs = n.nodes.heardSince(p, began)
 		dials := slices.Concat(n.addrDials(p, dialled, take), n.circuitDials(p, routes, take))
 		attempt, cancel := context.WithTimeout(ctx, circuitTime+20*n.liveness.roundTrip(p))
 		err := firstOf(attempt, relayDelay, []dial{
