@@ -8,6 +8,7 @@ linters:
     - copyloopvar
     - durationcheck
     - errorlint
+    - lll
     - misspell
     - nolintlint
     - revive
@@ -25,6 +26,8 @@ linters:
         - inline # a suggestion, not a fault
       enable:
         - nilness
+    lll:
+      line-length: 180
     nolintlint:
       allow-unused: true # a reason beside an ignored Close is worth keeping
       require-explanation: true
@@ -66,6 +69,7 @@ linters:
     presets:
       - std-error-handling # Close, Flush, Print and the like
     rules:
+      - { linters: [lll], path: ^actors/|sim/bites_test\.go } # until the actors are split
       - linters: [revive] # "ErrX: what happened" is a good comment, too
         text: should be of the form
       - path: _test\.go

@@ -45,6 +45,7 @@ func TestLargestEntryFitsPropose(t *testing.T) {
 
 // Encode and Decode both enforce every rule of a message's content.
 func TestMessageRules(t *testing.T) {
+	contradictory := Configuration{Index: 9, Members: []Member{{RaftID: 1, Peer: bob, Role: RoleVoter}}, Removed: []Removal{{RaftID: 1, Index: 9}}}
 	entry := make([]byte, MaxEntryData+1)
 	held := func(r ...BlockRange) *End {
 		return &End{Reason: EndDone, Held: r, Head: Head{Blocks: 100}}
@@ -98,7 +99,7 @@ func TestMessageRules(t *testing.T) {
 		"unknown status":           &Answer{Status: CallRemoved + 1},
 		"no target":                &Retarget{},
 		"too many voters":          &Retarget{Voters: MaxVoters + 1},
-		"removed and a member":     &Answer{Status: CallOK, Config: Configuration{Index: 9, Members: []Member{{RaftID: 1, Peer: bob, Role: RoleVoter}}, Removed: []Removal{{RaftID: 1, Index: 9}}}},
+		"removed and a member":     &Answer{Status: CallOK, Config: contradictory},
 		"removals out of order":    &Answer{Status: CallOK, Config: Configuration{Index: 9, Removed: []Removal{{RaftID: 1, Index: 9}, {RaftID: 2, Index: 9}}}},
 		"removal after the end":    &Answer{Status: CallOK, Config: Configuration{Index: 9, Removed: []Removal{{RaftID: 1, Index: 10}}}},
 		"reason not UTF-8":         &Answer{Status: CallOK, Reason: "\xc3"},

@@ -89,7 +89,13 @@ func raftSamples() []sample {
 		{"RaftBatch empty", &RaftBatch{}},
 		{"NotMe", &NotMe{Asked: 23, Mine: 24}},
 		{"RemovedAt", &RemovedAt{Index: 255}},
-		{"Progress", &Progress{PendingSnapshot: 256, Blocks: 65535, RaftApplied: 65536, MachineApplied: 1<<32 - 1, Digest: BlockDigest{Block: 65534, Digest: hashOf(0x66)}, Time: 1_700_000_000_000_000_000}},
+		{
+			"Progress",
+			&Progress{
+				PendingSnapshot: 256, Blocks: 65535, RaftApplied: 65536, MachineApplied: 1<<32 - 1,
+				Digest: BlockDigest{Block: 65534, Digest: hashOf(0x66)}, Time: 1_700_000_000_000_000_000,
+			},
+		},
 		{"Progress zero", &Progress{}},
 	}
 }

@@ -28,7 +28,9 @@ func TestTypesThatLoseData(t *testing.T) {
 	}
 	type hidden struct{ _ string }
 	m := machine.New("m")
-	require.PanicsWithValue(t, `collections: m.a: the field Hash of collections_test.secret has the tag json:"-", which CBOR obeys, too: add a cbor tag with a name, or with "-"`, func() { collections.NewMap[string, secret](m, "a") })
+	require.PanicsWithValue(t,
+		`collections: m.a: the field Hash of collections_test.secret has the tag json:"-", which CBOR obeys, too: add a cbor tag with a name, or with "-"`,
+		func() { collections.NewMap[string, secret](m, "a") })
 	require.Panics(t, func() { collections.NewCell[map[string][]*secret](m, "b") })
 	require.Panics(t, func() { collections.NewCell[struct{ Of hidden }](m, "c") })
 	require.Panics(t, func() { collections.NewQueue[secret](m, "jobs") })
@@ -129,7 +131,11 @@ func TestFarTime(t *testing.T) {
 	m := machine.New("m")
 	c := collections.NewCell[time.Time](m, "c")
 	g := machinetest.New(m)
-	for _, x := range []time.Time{{}, time.Unix(0, 0), time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(-1, 1, 1, 0, 0, 0, 0, time.UTC)} {
+	for _, x := range []time.Time{
+		{},
+		time.Unix(0, 0), time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC),
+		time.Date(-1, 1, 1, 0, 0, 0, 0, time.UTC),
+	} {
 		if g.Update(t.Context(), func(tx *machine.Tx) error { c.Set(tx, x); return nil }) != nil {
 			continue
 		}

@@ -13,7 +13,10 @@ import (
 // crowded returns a group with links to other members, and the link to a member without a vote. This node has the given
 // role.
 func crowded(role codec.Role, voters, others int) (*Group, *link) {
-	g := &Group{net: &Net{liveness: newLiveness()}, links: map[peer.ID]*link{}, cfg: GroupConfig{Role: func() codec.Role { return role }, Log: func() codec.LogID { return codec.LogID{} }}}
+	g := &Group{
+		net: &Net{liveness: newLiveness()}, links: map[peer.ID]*link{},
+		cfg: GroupConfig{Role: func() codec.Role { return role }, Log: func() codec.LogID { return codec.LogID{} }},
+	}
 	var last *link
 	for i := range voters + others {
 		last = g.link(peer.ID(fmt.Sprint("peer", i)))

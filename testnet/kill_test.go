@@ -52,7 +52,8 @@ func TestKill(t *testing.T) {
 		l.check(t, n)
 		n.until("sees nothing to worry about", func(st logmesh.Status) bool { return len(st.Alerts) == 0 })
 	}
-	t.Logf("%d rounds, %d kill -9; puts: %d acknowledged, 0 missing, %d unknown, %d refused; slowest recovery of a member %v, all at the head %v after the last restart; digests equal at index %d",
+	t.Logf("%d rounds, %d kill -9; puts: %d acknowledged, 0 missing, %d unknown, %d refused; "+
+		"slowest recovery of a member %v, all at the head %v after the last restart; digests equal at index %d",
 		*kills, k.killed, l.count(), l.tally().unknown, len(l.tally().refused), k.slowest.Round(time.Millisecond), settled.Round(time.Millisecond), index)
 }
 

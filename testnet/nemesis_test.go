@@ -60,7 +60,10 @@ const (
 	udpBlocks     = "routers that blocked UDP"
 )
 
-var actionKinds = []string{kill9, killLeader, killEverybody, pauses, restarts, partitions, silent, oneWay, bridges, fullDisks, lostStates, additions, removals, cutRemovals, forgets, renumbers, udpBlocks}
+var actionKinds = []string{
+	kill9, killLeader, killEverybody, pauses, restarts, partitions, silent, oneWay, bridges, fullDisks, lostStates,
+	additions, removals, cutRemovals, forgets, renumbers, udpBlocks,
+}
 
 // deck is what happens in about a minute.
 func (n *nemesis) deck() []func() {

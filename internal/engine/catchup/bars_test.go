@@ -58,7 +58,11 @@ func scenarios() []scenario {
 		scenario{name: "stops early", peers: stop(200*ms, never), ratio: 1 / 1.10, doubled: faulty},
 		scenario{name: "stops on its last lease", peers: stop(29800*ms, never), ratio: 1 / 1.10, doubled: faulty},
 		scenario{name: "stalls for 3 s", peers: stop(10*time.Second, 13*time.Second), ratio: 1 / 1.10, doubled: faulty},
-		scenario{name: "two stop at once", peers: with(stop(10*time.Second, never), 5, func(x *simPeer) { x.stalls = []span{{10 * time.Second, never}} }), ratio: 1 / 1.10, doubled: faulty},
+		scenario{
+			name:  "two stop at once",
+			peers: with(stop(10*time.Second, never), 5, func(x *simPeer) { x.stalls = []span{{10 * time.Second, never}} }),
+			ratio: 1 / 1.10, doubled: faulty,
+		},
 		scenario{name: "stops reading", peers: eight(func(x *simPeer) { x.deaf = []span{{10 * time.Second, never}} }), ratio: 1 / 1.10, doubled: faulty},
 		scenario{name: "lies about blocks", prove: true, peers: eight(func(x *simPeer) { x.junk = 0.01 }), ratio: 0.95, doubled: faulty},
 		scenario{name: "lies about ranges", peers: eight(func(x *simPeer) { x.has = []codec.BlockRange{{From: 0, To: 10}} }), ratio: 0.95, doubled: faulty},

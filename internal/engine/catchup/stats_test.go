@@ -25,7 +25,8 @@ func TestStats(t *testing.T) {
 		}
 	}
 	if st.Counts.Blocks[BlockNew] != st.Done || blocks != st.Done || bytes != st.Bytes || st.Counts.LeaderBytes+st.Counts.OtherBytes != bytes || st.Counts.LeaderBytes == 0 {
-		t.Errorf("%d blocks done, %d arrived, peers gave %d; %d bytes: leader %d, others %d", st.Done, st.Counts.Blocks[BlockNew], blocks, bytes, st.Counts.LeaderBytes, st.Counts.OtherBytes)
+		t.Errorf("%d blocks done, %d arrived, peers gave %d; %d bytes: leader %d, others %d", st.Done, st.Counts.Blocks[BlockNew],
+			blocks, bytes, st.Counts.LeaderBytes, st.Counts.OtherBytes)
 	}
 	if doubled != st.Doubled || rests != st.Counts.Rests || st.Counts.Rests == 0 || st.Counts.Hedges == 0 || st.Counts.HedgedBlocks < st.Counts.Hedges || st.Counts.GivenUp == 0 {
 		t.Errorf("%+v", st.Counts)

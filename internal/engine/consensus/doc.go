@@ -22,7 +22,8 @@
 //
 //   - Admit checks every message before it is stepped. Remote input must not make the library panic, and a lost or forked log needs a clear error.
 //   - A MsgSnap is metadata only. The Core holds it until a catch-up has fetched the blocks up to its index from all members, and then steps it.
-//   - The leader manages the membership, one change at a time. It adds joiners as learners, promotes standbys up to the target, replaces dead voters, and makes the changes of operators.
+//   - The leader manages the membership, one change at a time. It adds joiners as learners,
+//     promotes standbys up to the target, replaces dead voters, and makes the changes of operators.
 //   - Reads share heartbeat rounds.
 //   - Followers learn of a commit with the next entries, if these come soon. Otherwise the caller must call Driver.Notify.
 //   - In a large group, the leader joins its appends to observers, so that their number does not slow down writes.

@@ -628,7 +628,8 @@ func TestFull(t *testing.T) {
 // raw changes records behind the ledger's back.
 func raw(t *testing.T, fs vfs.FS, change func(*pebble.DB)) {
 	t.Helper()
-	db, err := pebble.Open("/data/group/pebble", &pebble.Options{FS: fs, FormatMajorVersion: database.Format, Logger: pebbleLogger{&store{log: slog.New(slog.DiscardHandler), w: &watch{}}}})
+	db, err := pebble.Open("/data/group/pebble",
+		&pebble.Options{FS: fs, FormatMajorVersion: database.Format, Logger: pebbleLogger{&store{log: slog.New(slog.DiscardHandler), w: &watch{}}}})
 	require.NoError(t, err)
 	change(db)
 	require.NoError(t, db.Flush()) // a clean stop leaves nothing in the log

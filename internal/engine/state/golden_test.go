@@ -62,7 +62,10 @@ func goldenPosition() Position {
 }
 
 func goldenOrigin() *Origin {
-	base := codec.Base{Blocks: 2, Last: codec.Cursor{Index: 299, Term: 2}, Frontier: []codec.Hash{}, Leaves: []codec.Hash{{1}, {2}}, Config: codec.Configuration{Members: []codec.Member{}}}
+	base := codec.Base{
+		Blocks: 2, Last: codec.Cursor{Index: 299, Term: 2}, Frontier: []codec.Hash{}, Leaves: []codec.Hash{{1}, {2}},
+		Config: codec.Configuration{Members: []codec.Member{}},
+	}
 	return &Origin{At: goldenPosition(), Base: base, Entries: []codec.Entry{{Index: 300, Term: 2, Kind: codec.KindCommand, Data: []byte("data")}}}
 }
 

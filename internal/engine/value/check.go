@@ -164,7 +164,8 @@ func (w *way) check(t reflect.Type) error {
 		}
 		for f := range t.Fields() {
 			if f.Name != from.Name && f.IsExported() && tagOf(f) != "-" {
-				return fmt.Errorf("%v would lose its field %s, because it embeds %v, whose method %s encodes the whole struct: make it a field with a name of its own", t, f.Name, from.Type, w.name)
+				return fmt.Errorf("%v would lose its field %s, because it embeds %v, whose method %s encodes the whole struct: make it a field with a name of its own",
+					t, f.Name, from.Type, w.name)
 			}
 		}
 		if err := w.check(from.Type); err != nil { // it may have the method from a struct that it embeds

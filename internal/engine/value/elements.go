@@ -6,7 +6,8 @@ import (
 	"reflect"
 )
 
-var errMoved = errors.New(`the new value is equal to another element, so the write may move that element: tag the field that identifies an element with logmesh:"id", or use Delete and then Insert`)
+var errMoved = errors.New(`the new value is equal to another element, so the write may move that element: ` +
+	`tag the field that identifies an element with logmesh:"id", or use Delete and then Insert`)
 
 // Elements keeps unknown fields in a list that has a row for each element. It remembers the elements that one
 // transaction has seen, so that their fields follow them to other rows.

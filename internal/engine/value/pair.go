@@ -9,9 +9,11 @@ import (
 
 // These say why the unknown fields of an element have no certain place.
 var (
-	errReplaced = errors.New(`the write does not show whether it edits the element or replaces it: tag the field that identifies an element with logmesh:"id". To replace it without the tag, remove it in one write and add the new one in the next; to move it, leave it unchanged, and in a List use Delete and Insert`)
-	errSameID   = errors.New(`another element has the same id, and the write does not show which is which: give each element an id of its own`)
-	errEqual    = errors.New(`the element is equal to another one in this program, and the write does not show which is which: tag a field that tells them apart with logmesh:"id", or write the row with a program that has all fields`)
+	errReplaced = errors.New(`the write does not show whether it edits the element or replaces it: tag the field that identifies an element with logmesh:"id". ` +
+		`To replace it without the tag, remove it in one write and add the new one in the next; to move it, leave it unchanged, and in a List use Delete and Insert`)
+	errSameID = errors.New(`another element has the same id, and the write does not show which is which: give each element an id of its own`)
+	errEqual  = errors.New(`the element is equal to another one in this program, and the write does not show which is which: ` +
+		`tag a field that tells them apart with logmesh:"id", or write the row with a program that has all fields`)
 )
 
 // element is an element of a list, before or after a write.

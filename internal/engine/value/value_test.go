@@ -216,11 +216,13 @@ func TestAny(t *testing.T) {
 	at := time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC)
 	doc := map[string]any{
 		"text": "2026-01-02T03:04:05Z", "number": 5, "negative": -5, "large": uint64(math.MaxUint64), "part": 0.5, "none": nil, "yes": true, "data": []byte{0, 1},
-		"time": at, "map": map[string]any{"a": map[string]int{"b": 1}}, "ports": map[uint16]string{80: "http"}, "list": []any{1, map[string]any{}, []string{"x"}}, "struct": base{"1", "a"},
+		"time": at, "map": map[string]any{"a": map[string]int{"b": 1}}, "ports": map[uint16]string{80: "http"},
+		"list": []any{1, map[string]any{}, []string{"x"}}, "struct": base{"1", "a"},
 	}
 	want := map[string]any{
 		"text": "2026-01-02T03:04:05Z", "number": int64(5), "negative": int64(-5), "large": uint64(math.MaxUint64), "part": 0.5, "none": nil, "yes": true, "data": []byte{0, 1},
-		"time": at, "map": map[string]any{"a": map[string]any{"b": int64(1)}}, "ports": map[int64]any{80: "http"}, "list": []any{int64(1), map[string]any{}, []any{"x"}}, "struct": map[string]any{"ID": "1", "Name": "a"},
+		"time": at, "map": map[string]any{"a": map[string]any{"b": int64(1)}}, "ports": map[int64]any{80: "http"},
+		"list": []any{int64(1), map[string]any{}, []any{"x"}}, "struct": map[string]any{"ID": "1", "Name": "a"},
 	}
 	got := comes(t, doc)
 	require.Equal(t, want, got)
@@ -234,7 +236,8 @@ func TestAny(t *testing.T) {
 		Next *wrapped
 		When time.Time
 	}
-	require.Equal(t, wrapped{map[string][]any{"a": {int64(1)}}, &wrapped{Docs: map[string][]any{"b": {at}}}, at}, comes(t, wrapped{map[string][]any{"a": {1}}, &wrapped{Docs: map[string][]any{"b": {at}}}, at}))
+	require.Equal(t, wrapped{map[string][]any{"a": {int64(1)}}, &wrapped{Docs: map[string][]any{"b": {at}}}, at},
+		comes(t, wrapped{map[string][]any{"a": {1}}, &wrapped{Docs: map[string][]any{"b": {at}}}, at}))
 
 	_, err = Encode(map[string]any{"x": launch{}})
 	require.ErrorContains(t, err, "would lose its field Rocket")

@@ -262,7 +262,8 @@ func mismatchProblem(r p2p.Refusal, e *p2p.RefusedError) problem {
 	case "version":
 		a.id, a.text = status.AlertVersionDiffers, "upgrade the older one"
 	default:
-		a.id, a.text = status.AlertLogDiffers, "two groups were founded or restored under one name; keep both directories, and compare the log ids of all members before you change anything"
+		a.id, a.text = status.AlertLogDiffers, "two groups were founded or restored under one name; "+
+			"keep both directories, and compare the log ids of all members before you change anything"
 	}
 	a.text = fmt.Sprintf("%v: %s", r.Err, a.text)
 	return a

@@ -68,7 +68,10 @@ func bearer(token string) func(*http.Request) {
 func TestTokenIsAskedFor(t *testing.T) {
 	node := Node{Token: testToken, Web: http.NotFoundHandler()}
 	for _, path := range []string{"/v1/status", "/v1/members", "/v1/kv/x", "/v1/kv", "/v1/live", "/v1/events", "/v1/sync", "/metrics", "/debug/pprof/", "/v1/none"} {
-		for _, change := range []func(*http.Request){nil, bearer(""), bearer(testToken[1:]), bearer(testToken + "0"), func(r *http.Request) { r.Header.Set("Authorization", testToken) }} {
+		for _, change := range []func(*http.Request){
+			nil, bearer(""), bearer(testToken[1:]), bearer(testToken + "0"),
+			func(r *http.Request) { r.Header.Set("Authorization", testToken) },
+		} {
 			w := ask(node, "127.0.0.1:6171", change, path)
 			require.Equal(t, http.StatusUnauthorized, w.Code, path)
 			require.Contains(t, w.Header().Get("WWW-Authenticate"), "Bearer")

@@ -43,7 +43,8 @@ func (s *Server) call(r *http.Request, body []byte) (any, error) {
 		return nil, err
 	}
 	if of == nil {
-		return nil, fail(CodeNoType, "ask a node whose program has it; its name is MACHINE.PROCEDURE", "this node's program has no procedure %.200q, so it does not know the types of argument and result", name)
+		return nil, fail(CodeNoType, "ask a node whose program has it; its name is MACHINE.PROCEDURE",
+			"this node's program has no procedure %.200q, so it does not know the types of argument and result", name)
 	}
 	memory := s.slots.decoded.lease(r)
 	defer memory.release()

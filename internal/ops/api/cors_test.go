@@ -84,7 +84,10 @@ func TestSettingsOfProxies(t *testing.T) {
 		good, bad string
 	}{
 		{api.CheckHost, "ops.example node_1 192.0.2.7 2001:db8::1 localhost", "https://ops.example ops.example:80 a/b * -x"},
-		{api.CheckOrigin, "https://ops.example http://localhost:3000 https://[::1]:8443", "ops.example https://ops.example/ https://ops.example:443 http://a:80 ftp://a * null https://me@a https://a?b"},
+		{
+			api.CheckOrigin, "https://ops.example http://localhost:3000 https://[::1]:8443",
+			"ops.example https://ops.example/ https://ops.example:443 http://a:80 ftp://a * null https://me@a https://a?b",
+		},
 		{api.CheckPrefix, "/logmesh /a/b/ /node-1", "logmesh / //a /a//b /a%20b"},
 	} {
 		for text := range strings.FieldsSeq(c.good) {

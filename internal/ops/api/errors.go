@@ -91,7 +91,10 @@ func asError(err error) *Error {
 	case errors.As(err, new(*logmesh.DiskFullError)):
 		return fail(CodeDiskFull, "nothing was changed; delete keys or free disk space on these nodes, and writes go on by themselves", "%s", text)
 	case errors.As(err, new(*logmesh.NoQuorumError)):
-		return fail(CodeNoLeader, "nothing was changed; it goes on when the missing voters run and are reached: see `logmesh doctor`; if a majority is lost for good, see docs/recovery.md and `logmesh recover --help`", "%s", text)
+		return fail(CodeNoLeader,
+			"nothing was changed; it goes on when the missing voters run and are reached: see `logmesh doctor`; "+
+				"if a majority is lost for good, see docs/recovery.md and `logmesh recover --help`",
+			"%s", text)
 	case errors.Is(err, logmesh.ErrNoLeader):
 		return fail(CodeNoLeader, "nothing was changed; see who is missing in `logmesh status`, or try again in a few seconds", "%s", text)
 	case errors.Is(err, logmesh.ErrRemoved), errors.Is(err, logmesh.ErrClosed):

@@ -201,7 +201,8 @@ func TestRepeatedWritesOfKeys(t *testing.T) {
 func TestArgumentOfAFunction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := new(meshtest.Network).Node(mesh.Peer{ID: "a"})
-		go mesh.Function[[]byte, []byte]{Name: "f"}.Serve(t.Context(), node, func(_ context.Context, b []byte) ([]byte, error) { return b, nil }) //nolint:errcheck // it ends with the test
+		echo := func(_ context.Context, b []byte) ([]byte, error) { return b, nil }
+		go mesh.Function[[]byte, []byte]{Name: "f"}.Serve(t.Context(), node, echo) //nolint:errcheck // it ends with the test
 		s := api.NewServer(api.Node{Network: node}, "127.0.0.1:1")
 		const argument = `[18446744073709551617, -9223372036854775809, 9007199254740993, 1.5, {"$ref": 1}]`
 		require.Contains(t, exchange(t.Context(), s, `POST /v1/mesh/call {"function":"f","argument":`+argument+`}`), strings.ReplaceAll(argument, `"`, `\"`))

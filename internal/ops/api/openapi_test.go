@@ -49,8 +49,16 @@ func TestSchemasAreTheTypes(t *testing.T) {
 	s := schemas{}
 	for _, of := range []reflect.Type{
 		reflect.TypeFor[logmesh.Status](), reflect.TypeFor[logmesh.Membership](), reflect.TypeFor[logmesh.Event](), reflect.TypeFor[api.Picture](),
-		reflect.TypeFor[api.Syncs](), reflect.TypeFor[api.Peers](), reflect.TypeFor[api.Support](), reflect.TypeFor[api.Page](), reflect.TypeFor[api.Items](), reflect.TypeFor[api.Tables](), reflect.TypeFor[api.Rows](), reflect.TypeFor[api.Records](), reflect.TypeFor[api.Called](), reflect.TypeFor[api.Moment](), reflect.TypeFor[api.WatchTicket](), reflect.TypeFor[api.Transaction](), reflect.TypeFor[api.Written](),
-		reflect.TypeFor[api.Error](), reflect.TypeFor[api.MemberChange](), reflect.TypeFor[logmesh.Access](), reflect.TypeFor[api.AccessRequest](), reflect.TypeFor[api.AccessChanges](), reflect.TypeFor[logmesh.KeyStatus](), reflect.TypeFor[api.Secret](), reflect.TypeFor[api.Tuning](), reflect.TypeFor[api.ClockConfirmation](), reflect.TypeFor[api.ClockResult](), reflect.TypeFor[api.Mesh](), reflect.TypeFor[api.MeshItem](), reflect.TypeFor[api.MeshCall](),
+		reflect.TypeFor[api.Syncs](), reflect.TypeFor[api.Peers](), reflect.TypeFor[api.Support](),
+		reflect.TypeFor[api.Page](), reflect.TypeFor[api.Items](), reflect.TypeFor[api.Tables](),
+		reflect.TypeFor[api.Rows](), reflect.TypeFor[api.Records](), reflect.TypeFor[api.Called](),
+		reflect.TypeFor[api.Moment](), reflect.TypeFor[api.WatchTicket](), reflect.TypeFor[api.Transaction](),
+		reflect.TypeFor[api.Written](),
+		reflect.TypeFor[api.Error](), reflect.TypeFor[api.MemberChange](), reflect.TypeFor[logmesh.Access](),
+		reflect.TypeFor[api.AccessRequest](), reflect.TypeFor[api.AccessChanges](), reflect.TypeFor[logmesh.KeyStatus](),
+		reflect.TypeFor[api.Secret](), reflect.TypeFor[api.Tuning](), reflect.TypeFor[api.ClockConfirmation](),
+		reflect.TypeFor[api.ClockResult](), reflect.TypeFor[api.Mesh](), reflect.TypeFor[api.MeshItem](),
+		reflect.TypeFor[api.MeshCall](),
 	} {
 		s.put(of)
 	}
@@ -334,7 +342,9 @@ func visits() map[string][]visit {
 		"get /v1/sync":               {{"GET", "/v1/sync", "", nil, nil, 200}, {"GET", "/v1/sync?cells=1", "", nil, nil, 400}},
 		"get /v1/live":               {{"GET", "/v1/live", "", nil, nil, 200}, {"GET", "/v1/live?every=1ns", "", nil, nil, 400}},
 		"get /v1/backup": append(failures("GET", "/v1/backup", ""), visit{"GET", "/v1/backup", "", nil, nil, 200},
-			visit{"GET", "/v1/backup?confirm=true", "", nil, &logmesh.RefusedError{Reason: "never caught up"}, 409}, visit{"GET", "/v1/backup?confirm=yes", "", nil, nil, 400}, visit{"GET", "/v1/backup?confrim=true", "", nil, nil, 400}),
+			visit{"GET", "/v1/backup?confirm=true", "", nil, &logmesh.RefusedError{Reason: "never caught up"}, 409},
+			visit{"GET", "/v1/backup?confirm=yes", "", nil, nil, 400},
+			visit{"GET", "/v1/backup?confrim=true", "", nil, nil, 400}),
 		"get /v1/events":            {{"GET", "/v1/events", "", nil, nil, 200}, {"GET", "/v1/events?after=x", "", nil, nil, 400}},
 		"get /v1/mesh":              {{"GET", "/v1/mesh", "", nil, nil, 200}},
 		"get /v1/mesh/tail":         {{"GET", "/v1/mesh/tail?stream=s", "", nil, nil, 200}, {"GET", "/v1/mesh/tail", "", nil, nil, 400}},
@@ -352,9 +362,11 @@ func visits() map[string][]visit {
 	}
 	out["get /v1/access"] = append(failures("GET", "/v1/access", ""), visit{"GET", "/v1/access", "", nil, nil, 200}, visit{"GET", "/v1/access?timeout=x", "", nil, nil, 400})
 	out["get /v1/access/keys"] = []visit{{"GET", "/v1/access/keys", "", nil, nil, 200}, {"GET", "/v1/access/keys?timeout=x", "", nil, nil, 400}}
-	out["get /v1/access/log"] = append(failures("GET", "/v1/access/log", ""), visit{"GET", "/v1/access/log", "", nil, nil, 200}, visit{"GET", "/v1/access/log?limit=x", "", nil, nil, 400})
+	out["get /v1/access/log"] = append(failures("GET", "/v1/access/log", ""),
+		visit{"GET", "/v1/access/log", "", nil, nil, 200}, visit{"GET", "/v1/access/log?limit=x", "", nil, nil, 400})
 	for what, body := range map[string]string{
-		"restrict": "{}", "invite": `{"name":"web","right":"read","for":"7d"}`, "set": `{"peer":"x","right":"write"}`, "revoke": `{"name":"web"}`, "token": `{"name":"shop","right":"read"}`,
+		"restrict": "{}", "invite": `{"name":"web","right":"read","for":"7d"}`, "set": `{"peer":"x","right":"write"}`,
+		"revoke": `{"name":"web"}`, "token": `{"name":"shop","right":"read"}`,
 	} {
 		out["post /v1/access/"+what] = change("/v1/access/"+what, body)
 	}
@@ -366,16 +378,21 @@ func visits() map[string][]visit {
 	for _, path := range []string{"/v1/tables", "/v1/rows"} {
 		out["get "+path] = append(failures("GET", path, ""), visit{"GET", path, "", nil, nil, 200}, visit{"GET", path + "?read=x", "", nil, nil, 400})
 	}
-	out["get /v1/table"] = append(failures("GET", rowsOf+"kv", ""), visit{"GET", rowsOf + "kv", "", nil, nil, 200}, visit{"GET", "/v1/table", "", nil, nil, 400}, visit{"GET", rowsOf + "old", "", nil, nil, 422})
+	out["get /v1/table"] = append(failures("GET", rowsOf+"kv", ""), visit{"GET", rowsOf + "kv", "", nil, nil, 200},
+		visit{"GET", "/v1/table", "", nil, nil, 400}, visit{"GET", rowsOf + "old", "", nil, nil, 422})
 	watch := "/v1/watch?machine=logmesh&table="
-	out["get /v1/watch"] = append(failures("GET", watch+"kv", ""), visit{"GET", watch + "kv", "", nil, nil, 200}, visit{"GET", "/v1/watch", "", nil, nil, 400}, visit{"GET", watch + "old", "", nil, nil, 422})
+	out["get /v1/watch"] = append(failures("GET", watch+"kv", ""), visit{"GET", watch + "kv", "", nil, nil, 200},
+		visit{"GET", "/v1/watch", "", nil, nil, 400}, visit{"GET", watch + "old", "", nil, nil, 422})
 	out["post /v1/watch/ticket"] = []visit{{"POST", "/v1/watch/ticket", "", nil, nil, 201}}
 	out["get /v1/kv"] = append(out["get /v1/kv"], failures("GET", "/v1/kv", "")...)
 	items := `{"items":[{"key":"a","value_base64":"YQ=="}]}`
 	out["post /v1/kv"] = append(failedWrites("POST", "/v1/kv", items), visit{"POST", "/v1/kv", items, nil, nil, 200}, visit{"POST", "/v1/kv", "{}", nil, nil, 400})
 	deletion := `{"delete":["a"]}`
-	out["post /v1/transaction"] = append(failedWrites("POST", "/v1/transaction", deletion), visit{"POST", "/v1/transaction", deletion, nil, nil, 200}, visit{"POST", "/v1/transaction", "{", nil, nil, 400})
-	out["post /v1/call/{procedure}"] = append(failedWrites("POST", "/v1/call/logmesh.delete", `"a"`), visit{"POST", "/v1/call/logmesh.delete", `"a"`, nil, nil, 200}, visit{"POST", "/v1/call/logmesh.delete", "{", nil, nil, 400})
+	out["post /v1/transaction"] = append(failedWrites("POST", "/v1/transaction", deletion),
+		visit{"POST", "/v1/transaction", deletion, nil, nil, 200}, visit{"POST", "/v1/transaction", "{", nil, nil, 400})
+	out["post /v1/call/{procedure}"] = append(failedWrites("POST", "/v1/call/logmesh.delete", `"a"`),
+		visit{"POST", "/v1/call/logmesh.delete", `"a"`, nil, nil, 200},
+		visit{"POST", "/v1/call/logmesh.delete", "{", nil, nil, 400})
 	out["get /v1/kv/{key}"] = append(append(out["get /v1/kv/{key}"], failures("GET", "/v1/kv/k", "")...),
 		visit{"GET", "/v1/kv/none", "", nil, nil, 404}, visit{"GET", "/v1/kv/k", "", []string{"If-None-Match", api.ETag([]byte("v"))}, nil, 304},
 		visit{"GET", "/v1/kv/k", "", []string{"If-Match", `"no"`}, nil, 412},

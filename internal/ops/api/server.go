@@ -60,7 +60,8 @@ type Node struct {
 // Of returns the parts of a node that belong to a group.
 func Of(g *logmesh.Group) Node {
 	return Node{
-		Store: NewStore(g), Tables: g, Network: g.Node(), Group: g, Services: g.Node().Services, Members: g, Access: g, SetServeRate: g.SetServeRate, Backup: g.Backup, BackupConfirmed: g.BackupConfirmed, Verify: g.Verify,
+		Store: NewStore(g), Tables: g, Network: g.Node(), Group: g, Services: g.Node().Services, Members: g, Access: g,
+		SetServeRate: g.SetServeRate, Backup: g.Backup, BackupConfirmed: g.BackupConfirmed, Verify: g.Verify,
 		Status: g.Status, Syncs: g.Syncs, Peers: g.Peers, Events: g, Boot: g.Boot(),
 	}
 }

@@ -291,7 +291,10 @@ func TestProxy(t *testing.T) {
 	require.NoError(t, put(fromFile))
 	require.NoError(t, os.WriteFile(file, []byte("s3cret"), 0o600))
 	require.EqualError(t, fromFile.UsePasswordFile(file), "the proxy's password: "+file+" must have one line, USER:PASSWORD")
-	for _, addr := range []string{"ada:s3cret@host:1", "https://ada:s3cret/x@host", "https://ada:s3cret#@host", "htps://ada:s3cret@host", "https://s3cret@host", "https://ada:s3cret%@host"} {
+	for _, addr := range []string{
+		"ada:s3cret@host:1", "https://ada:s3cret/x@host", "https://ada:s3cret#@host", "htps://ada:s3cret@host",
+		"https://s3cret@host", "https://ada:s3cret%@host",
+	} {
 		_, err := api.NewClient(addr)
 		requireFailure(t, err, api.CodeBadRequest, "percent-encoded")
 	}

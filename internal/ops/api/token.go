@@ -66,7 +66,9 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request) (*http.Reques
 	}
 	if !ok {
 		s.challenge(w, r, "")
-		return r, fail(CodeUnauthorized, "send it in the header Authorization: Bearer TOKEN; `logmesh` takes --token-file FILE. `logmesh token new NAME` makes one", "this node asks for a token")
+		return r, fail(CodeUnauthorized,
+			"send it in the header Authorization: Bearer TOKEN; `logmesh` takes --token-file FILE. `logmesh token new NAME` makes one",
+			"this node asks for a token")
 	}
 	s.challenge(w, r, `, error="invalid_token"`)
 	return r, fail(CodeUnauthorized, "it is the one in the file that the node's --http-token-file names, or one of `logmesh token new`", "the token is wrong")
@@ -87,7 +89,8 @@ func (s *Server) checkToken(w http.ResponseWriter, r *http.Request, token string
 	}
 	if err != nil {
 		w.Header().Set("Retry-After", "1")
-		return "", 0, fail(CodeNoLeader, "nothing was changed; try again, or ask another node", "this node cannot tell yet whether the token is valid: it is behind, or reaches no leader")
+		return "", 0, fail(CodeNoLeader, "nothing was changed; try again, or ask another node",
+			"this node cannot tell yet whether the token is valid: it is behind, or reaches no leader")
 	}
 	return name, right, nil
 }

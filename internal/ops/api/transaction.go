@@ -45,7 +45,8 @@ func (c *Condition) check() error {
 		}
 	}
 	if fields != 1 {
-		return fail(CodeBadRequest, `send one of "exists":false, "value_base64":"YQ==", "etag":"…" and "unchanged_since":5`, "the condition on %.100q has %d fields besides its key", c.Key, fields)
+		return fail(CodeBadRequest, `send one of "exists":false, "value_base64":"YQ==", "etag":"…" and "unchanged_since":5`,
+			"the condition on %.100q has %d fields besides its key", c.Key, fields)
 	}
 	return CheckKey(c.Key)
 }

@@ -118,8 +118,11 @@ The exit status of every command is one of these:
 	}
 	cmd.SetFlagErrorFunc(flagError)
 	parent(cmd,
-		a.runCommand(), a.relayCommand(), a.statusCommand(), a.topCommand(), a.syncCommand(), a.peersCommand(), a.membersCommand(), a.leaveCommand(), a.kvCommand(), a.tableCommand(), a.meshCommand(), a.keyCommand(),
-		a.ticketCommand(), a.accessCommand(), a.tokenCommand(), a.tuneCommand(), a.clockCommand(), a.benchCommand(), a.logCommand(), a.verifyCommand(), a.backupCommand(), a.replacingLog(a.restoreCommand(), "join"), a.replacingLog(a.recoverCommand()), a.configCommand(),
+		a.runCommand(), a.relayCommand(), a.statusCommand(), a.topCommand(), a.syncCommand(), a.peersCommand(),
+		a.membersCommand(), a.leaveCommand(), a.kvCommand(), a.tableCommand(), a.meshCommand(), a.keyCommand(),
+		a.ticketCommand(), a.accessCommand(), a.tokenCommand(), a.tuneCommand(), a.clockCommand(), a.benchCommand(),
+		a.logCommand(), a.verifyCommand(), a.backupCommand(), a.replacingLog(a.restoreCommand(), "join"),
+		a.replacingLog(a.recoverCommand()), a.configCommand(),
 		a.doctorCommand(), a.supportCommand(), a.versionCommand(), a.manualCommand(),
 	)
 	cmd.SetOut(a.out)
@@ -283,7 +286,8 @@ func (a *app) apiAddr() (string, error) {
 		if err := groupdir.CheckFormats(dir); err != nil {
 			return "", fmt.Errorf("no node runs in %s: %w", dir, err)
 		}
-		return "", hinted(fmt.Errorf("no node runs in %s: it has no %s", dir, api.NodeFileName), "start it with `logmesh run --data %s`, or start the application that the directory belongs to", shell.Quote(dir))
+		return "", hinted(fmt.Errorf("no node runs in %s: it has no %s", dir, api.NodeFileName),
+			"start it with `logmesh run --data %s`, or start the application that the directory belongs to", shell.Quote(dir))
 	}
 	return "", err
 }

@@ -22,7 +22,8 @@ func (a *app) completeSettings(cmd *cobra.Command, scope config.Scope) {
 			continue
 		}
 		directive := map[config.Path]cobra.ShellCompDirective{
-			config.NoPath: cobra.ShellCompDirectiveNoFileComp, config.Socket: cobra.ShellCompDirectiveNoFileComp, config.File: cobra.ShellCompDirectiveDefault, config.Directory: cobra.ShellCompDirectiveFilterDirs,
+			config.NoPath: cobra.ShellCompDirectiveNoFileComp, config.Socket: cobra.ShellCompDirectiveNoFileComp,
+			config.File: cobra.ShellCompDirectiveDefault, config.Directory: cobra.ShellCompDirectiveFilterDirs,
 		}[s.Path]
 		completeFlag(cmd, s.Name, s.Words, directive)
 	}

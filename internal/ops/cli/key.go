@@ -24,9 +24,10 @@ import (
 
 func (a *app) keyCommand() *cobra.Command {
 	return parent(&cobra.Command{Use: "key", Short: "Group keys"}, a.keyStatus(), &cobra.Command{
-		Use:     "new FILE",
-		Short:   "Make a file with a new group key",
-		Long:    "Make a file with a new group key: 32 random bytes in base64, mode 0600. An existing file is never overwritten.\nEvery holder of the key can join the group, read and write.",
+		Use:   "new FILE",
+		Short: "Make a file with a new group key",
+		Long: "Make a file with a new group key: 32 random bytes in base64, mode 0600. An existing file is never overwritten.\n" +
+			"Every holder of the key can join the group, read and write.",
 		Example: "  logmesh key new group.key\n  logmesh run --found --group-key group.key",
 		Args:    exactArgs("FILE"),
 		RunE: func(_ *cobra.Command, args []string) error {

@@ -58,9 +58,10 @@ func (a *app) read() api.Read {
 
 func (a *app) kvGet() *cobra.Command {
 	cmd := a.onKey(&cobra.Command{
-		Use:     "get KEY",
-		Short:   "Print a value",
-		Long:    "Print a value to standard output, byte for byte. On a terminal, control characters are escaped, and\na newline follows.\nThe exit status is 1 if the key has no value, and 4 if the group cannot be asked.",
+		Use:   "get KEY",
+		Short: "Print a value",
+		Long: "Print a value to standard output, byte for byte. On a terminal, control characters are escaped, and\n" +
+			"a newline follows.\nThe exit status is 1 if the key has no value, and 4 if the group cannot be asked.",
 		Example: "  logmesh kv get greeting\n  logmesh kv get net/http/server.go > server.go",
 		Args:    exactArgs("KEY"),
 	}, func(ctx context.Context, c *api.Client, args []string) error {

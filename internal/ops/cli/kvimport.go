@@ -50,8 +50,9 @@ If an import fails half-way, run it again.
 
 Files above 1 MiB are listed and skipped. The command then fails, unless --skip-larger is given. The
 same holds for links and devices, with --skip-special. Empty directories are ignored.`,
-		Example: "  logmesh kv import ./tree\n  logmesh kv import all.ndjson\n  logmesh kv scan --json | logmesh kv import - --node 127.0.0.1:6172\n  tail -f new.ndjson | logmesh kv import -",
-		Args:    exactArgs("DIR|FILE|-"),
+		Example: "  logmesh kv import ./tree\n  logmesh kv import all.ndjson\n" +
+			"  logmesh kv scan --json | logmesh kv import - --node 127.0.0.1:6172\n  tail -f new.ndjson | logmesh kv import -",
+		Args: exactArgs("DIR|FILE|-"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			sum, err := a.importAll(cmd.Context(), args[0])
 			if err != nil {

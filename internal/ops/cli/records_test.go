@@ -51,9 +51,11 @@ func TestRecords(t *testing.T) {
 		"an array":         "\ufeff[\n" + `{"key":"a","value":"1"},{"key":"b","value":""}` + "]\n",
 		"layout":           "{\n\t\"key\": \"a\",\n\t\"value\": \"1\"\n}\n{\n\t\"key\": \"b\",\n\t\"value\": \"\"\n}",
 		"Consul":           `[{"key":"a","flags":0,"value":"MQ=="},{"key":"b","flags":18446744073709551615,"value":""}]`,
-		"API of Consul":    `[{"LockIndex":0,"Key":"a","Flags":0,"Value":"MQ==","CreateIndex":9,"ModifyIndex":9},{"LockIndex":0,"Key":"b","Flags":0,"Value":null,"CreateIndex":9,"ModifyIndex":9}]`,
-		"etcd":             `{"header":{"cluster_id":14841639068965178418,"revision":4},"kvs":[{"key":"YQ==","create_revision":2,"mod_revision":2,"version":1,"value":"MQ=="},{"key":"Yg==","create_revision":3,"mod_revision":3,"version":1}],"count":2}`,
-		"records of etcd":  `{"key":"YQ==","create_revision":2,"mod_revision":2,"version":1,"value":"MQ=="}` + "\n" + `{"key":"Yg==","version":1,"value":""}`,
+		"API of Consul": `[{"LockIndex":0,"Key":"a","Flags":0,"Value":"MQ==","CreateIndex":9,"ModifyIndex":9},` +
+			`{"LockIndex":0,"Key":"b","Flags":0,"Value":null,"CreateIndex":9,"ModifyIndex":9}]`,
+		"etcd": `{"header":{"cluster_id":14841639068965178418,"revision":4},"kvs":[{"key":"YQ==","create_revision":2,"mod_revision":2,"version":1,"value":"MQ=="},` +
+			`{"key":"Yg==","create_revision":3,"mod_revision":3,"version":1}],"count":2}`,
+		"records of etcd": `{"key":"YQ==","create_revision":2,"mod_revision":2,"version":1,"value":"MQ=="}` + "\n" + `{"key":"Yg==","version":1,"value":""}`,
 	} {
 		got, err := readRecords(saved)
 		require.NoError(t, err, name)

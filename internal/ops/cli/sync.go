@@ -228,9 +228,10 @@ func (w *syncWatch) notNeeded(last *logmesh.SyncStatus) error {
 func (a *app) tuneCommand() *cobra.Command {
 	var rate byteRate
 	cmd := &cobra.Command{
-		Use:     "tune --serve-rate BYTES/s",
-		Short:   "Change a running node's limits",
-		Long:    "Change how fast a running node serves blocks to members that catch up. A restart with nothing but --data keeps the rate.\nAny other start takes its own --serve-rate, and says so.",
+		Use:   "tune --serve-rate BYTES/s",
+		Short: "Change a running node's limits",
+		Long: "Change how fast a running node serves blocks to members that catch up. A restart with nothing but --data keeps the rate.\n" +
+			"Any other start takes its own --serve-rate, and says so.",
 		Example: "  logmesh tune --serve-rate 8MiB\n  logmesh tune --serve-rate 0        no limit",
 		Args:    exactArgs(),
 	}

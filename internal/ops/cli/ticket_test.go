@@ -12,7 +12,11 @@ import (
 
 // A ticket names the best address of each member before the second best of any.
 func TestTicketNamesEachMember(t *testing.T) {
-	const a, b, c = "12D3KooWAfBVdmphtMFPVq3GEpcg3QMiRbrwD9mpd6D6fc4CswRw", "12D3KooWAKVEW1ZydwSRP5QncPpjLSRyRJitRDsnp8TGTYaDPFph", "12D3KooWAQoUapRZSTc5GZYja6oFnvDQvfcDFL2ihovzMzkwNhdh"
+	const (
+		a = "12D3KooWAfBVdmphtMFPVq3GEpcg3QMiRbrwD9mpd6D6fc4CswRw"
+		b = "12D3KooWAKVEW1ZydwSRP5QncPpjLSRyRJitRDsnp8TGTYaDPFph"
+		c = "12D3KooWAQoUapRZSTc5GZYja6oFnvDQvfcDFL2ihovzMzkwNhdh"
+	)
 	addrs := func(host int, suffix string) (out []string) {
 		for i := range codec.MaxAddrs {
 			out = append(out, fmt.Sprintf("/ip4/192.0.2.%d/tcp/%d%s", host, 4001+i, suffix))

@@ -67,7 +67,9 @@ func (s *Subject) disk(f *findings) {
 	mend = "each write waits for it: use a disk with a power-safe cache, or find out what else writes to this one"
 	switch {
 	case err != nil:
-		f.fault(sync, "the user of the node must be able to write there: check owner and mode, and whether the disk is mounted read-only", "a file in %s cannot be written and synced: %v", s.Data, err)
+		f.fault(sync,
+			"the user of the node must be able to write there: check owner and mode, and whether the disk is mounted read-only",
+			"a file in %s cannot be written and synced: %v", s.Data, err)
 	case took >= syncDead:
 		f.fault(sync, mend, "a sync takes %v", took.Round(time.Millisecond))
 	case took >= syncSlow:
@@ -210,7 +212,8 @@ func (s *Subject) ports(ctx context.Context, f *findings) {
 
 func (s *Subject) checkOpenPort(ctx context.Context, f *findings, text, addr string) {
 	if err := s.Probes.Dial(ctx, "tcp", addr); err != nil {
-		f.fault("port", "a firewall, or another machine's address: check --listen, and that the port is open", "the node says that it listens on %s, but nobody answers there: %v", text, err)
+		f.fault("port", "a firewall, or another machine's address: check --listen, and that the port is open",
+			"the node says that it listens on %s, but nobody answers there: %v", text, err)
 		return
 	}
 	f.ok("port", "%s answers", text)
@@ -222,7 +225,9 @@ func checkFreePort(f *findings, text, network, addr string) {
 	case err == nil:
 		f.ok("port", "%s is free", text)
 	case strings.Contains(err.Error(), "in use"):
-		f.warn("port", "end the process that has it (`ss -ltnup` names it); else the node will be found at another port, or must be given one with --listen", "%s, where this node was reached, is taken by another process", text)
+		f.warn("port",
+			"end the process that has it (`ss -ltnup` names it); else the node will be found at another port, or must be given one with --listen",
+			"%s, where this node was reached, is taken by another process", text)
 	default:
 		f.fault("port", "name an address of this machine with --listen", "%s cannot be listened on: %v", text, err)
 	}

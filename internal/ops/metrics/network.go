@@ -84,8 +84,11 @@ func (s scrape) gossip(c p2p.GossipCounts) {
 }
 
 var (
-	httpRequests = newCounter("http_requests", "Requests to the API by path, method and status code. The path is a path of the API, with {key} for the variable part, or other.", "path", "method", "code")
-	httpSeconds  = newHistogram("http_request_seconds", "Time from a request to the end of its answer, without event streams.", prometheus.ExponentialBucketsRange(0.0005, 16, 16), "path")
+	httpRequests = newCounter("http_requests",
+		"Requests to the API by path, method and status code. The path is a path of the API, with {key} for the variable part, or other.",
+		"path", "method", "code")
+	httpSeconds = newHistogram("http_request_seconds", "Time from a request to the end of its answer, without event streams.",
+		prometheus.ExponentialBucketsRange(0.0005, 16, 16), "path")
 )
 
 // HTTP counts requests to the API.

@@ -50,7 +50,10 @@ func TestSuspects(t *testing.T) {
 	for range 200 {
 		key := make([]byte, 32)
 		_, _ = random.Read(key)
-		for _, text := range []string{base64.RawStdEncoding.EncodeToString(key), base64.RawURLEncoding.EncodeToString(key), hex.EncodeToString(key), base32.StdEncoding.EncodeToString(key)[:26]} {
+		for _, text := range []string{
+			base64.RawStdEncoding.EncodeToString(key), base64.RawURLEncoding.EncodeToString(key), hex.EncodeToString(key),
+			base32.StdEncoding.EncodeToString(key)[:26],
+		} {
 			for _, input := range []string{text, text[1:], `"` + text + `"`, "--key=" + text} {
 				var r Redactor
 				r.Suspect(input)

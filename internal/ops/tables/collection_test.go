@@ -81,9 +81,14 @@ func TestRecords(t *testing.T) {
 		return nil
 	}))
 	require.NoError(t, g.View(t.Context(), func(v machine.View) error {
-		const first, second, third = `{"id":"","key":"-9223372036854775807","value":{"Photo":"YWRh","owner":"ada"}}`, `{"id":"","key":0,"value":{"Photo":"Ym9i","owner":"bob"}}`, `{"id":"","key":"9223372036854775807","value":{"Photo":"YWRh","owner":"ada"}}`
+		const (
+			first  = `{"id":"","key":"-9223372036854775807","value":{"Photo":"YWRh","owner":"ada"}}`
+			second = `{"id":"","key":0,"value":{"Photo":"Ym9i","owner":"bob"}}`
+			third  = `{"id":"","key":"9223372036854775807","value":{"Photo":"YWRh","owner":"ada"}}`
+		)
 		for s, want := range map[tables.Selection]string{
-			{}: first + "," + second + "," + third, {Key: "0"}: second, {Key: "1"}: "", {From: "0"}: second + "," + third, {To: "0"}: first, {From: "0", To: "1"}: second, {From: "1", To: "0"}: "",
+			{}: first + "," + second + "," + third, {Key: "0"}: second, {Key: "1"}: "", {From: "0"}: second + "," + third,
+			{To: "0"}: first, {From: "0", To: "1"}: second, {From: "1", To: "0"}: "",
 			{Index: "owner", By: "ada"}: first + "," + third, {Index: "twice", By: "0"}: second, {Index: "owner", By: "ad"}: "", {Index: "none", By: "ada"}: "",
 		} {
 			if want = "[" + want + "]"; want == "[]" {

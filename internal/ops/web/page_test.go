@@ -361,7 +361,9 @@ func testRights(t *testing.T, b *webtest.Browser) {
 
 	p = b.Page(t, newFake(t, caughtUp()).URL, light)
 	p.Until("online", said("online"))
-	require.True(t, webtest.Eval[bool](p, `document.querySelector('#members-right').hidden && document.querySelector('#members td:nth-child(3)').hidden`), "an open group has no rights")
+	require.True(t,
+		webtest.Eval[bool](p, `document.querySelector('#members-right').hidden && document.querySelector('#members td:nth-child(3)').hidden`),
+		"an open group has no rights")
 	p.Clean()
 }
 

@@ -132,7 +132,11 @@ func noQuorum() api.Picture {
 	p.Status.Leader, p.Status.CommitPerSec = "", 0
 	p.Status.NoQuorum = &logmesh.NoQuorum{Reachable: 1, Voters: 3, Missing: ids[:2], Since: noon}
 	p.Status.Alerts = []logmesh.Alert{
-		{ID: "no-quorum", Text: "1 of 3 voters is reachable, so writes and strong reads wait. Start " + ids[0].Short() + " and " + ids[1].Short() + " again.", Since: noon.Add(-83 * time.Second)},
+		{
+			ID:    "no-quorum",
+			Text:  "1 of 3 voters is reachable, so writes and strong reads wait. Start " + ids[0].Short() + " and " + ids[1].Short() + " again.",
+			Since: noon.Add(-83 * time.Second),
+		},
 		{ID: "disk-slow", Text: "syncs take 310 ms at the 99th percentile; this member slows down the group's writes", Since: noon.Add(-19 * time.Minute)},
 	}
 	for i := range 2 {

@@ -45,8 +45,14 @@ var layers = []layer{
 	{"internal/engine/ledger/ledgertest", []string{"internal/engine/database"}},
 	{"internal/engine/consensus", []string{"codec"}},
 	{"internal/engine/catchup", []string{"codec", "status"}},
-	{"internal/engine/groupdir", []string{"codec", "internal/engine/access", "internal/engine/database", "internal/engine/datadir", "internal/engine/consensus", "internal/engine/ledger", "internal/engine/openfiles", "internal/engine/state/..."}},
-	{"actors", []string{"codec", "status", "internal/engine/access", "internal/engine/memory", "internal/engine/state", "internal/engine/groupdir", "internal/engine/ledger", "internal/engine/consensus", "internal/engine/catchup"}},
+	{"internal/engine/groupdir", []string{
+		"codec", "internal/engine/access", "internal/engine/database", "internal/engine/datadir",
+		"internal/engine/consensus", "internal/engine/ledger", "internal/engine/openfiles", "internal/engine/state/...",
+	}},
+	{"actors", []string{
+		"codec", "status", "internal/engine/access", "internal/engine/memory", "internal/engine/state",
+		"internal/engine/groupdir", "internal/engine/ledger", "internal/engine/consensus", "internal/engine/catchup",
+	}},
 	{"p2p", []string{"codec", "status", "mesh", "internal/engine/errno", "internal/engine/openfiles", "internal/engine/pipe", "internal/engine/text"}},
 	{"p2p/p2ptest", []string{"codec", "p2p"}},
 	{"p2p/p2ptest/plain", []string{"codec", "p2p/p2ptest"}},
@@ -57,23 +63,35 @@ var layers = []layer{
 	{"internal/ops/backups", []string{"codec", "status", "internal/engine/database", "internal/engine/groupdir"}},
 	{"internal/testing/seam", []string{"internal/engine/ledger", "internal/engine/state", "p2p"}},
 	{".", []string{
-		"codec", "status", "machine", "mesh", "internal/engine/access", "internal/engine/state", "internal/engine/groupdir", "internal/engine/ledger", "internal/engine/consensus", "actors", "p2p",
-		"internal/ops/alerts", "internal/ops/backups", "internal/ops/tables", "internal/testing/seam", "internal/ops/metrics", "internal/ops/secret", "internal/engine/text", "internal/engine/database", "internal/engine/datadir",
+		"codec", "status", "machine", "mesh", "internal/engine/access", "internal/engine/state", "internal/engine/groupdir",
+		"internal/engine/ledger", "internal/engine/consensus", "actors", "p2p",
+		"internal/ops/alerts", "internal/ops/backups", "internal/ops/tables", "internal/testing/seam",
+		"internal/ops/metrics", "internal/ops/secret", "internal/engine/text", "internal/engine/database",
+		"internal/engine/datadir",
 	}},
 	{"internal/ops/api/transport", nil},
 	{"client", []string{"internal/engine/value", "internal/ops/api/transport"}}, // nothing of a node
-	{"internal/ops/api/...", []string{"client", "codec", "status", "internal/engine/access", "internal/engine/groupdir", "internal/engine/value", "machine/...", "mesh", "internal/ops/kv", "internal/ops/tables", ".", "internal/engine/memory", "internal/engine/openfiles", "internal/ops/secret", "internal/engine/text", "internal/ops/api/..."}},
+	{"internal/ops/api/...", []string{
+		"client", "codec", "status", "internal/engine/access", "internal/engine/groupdir", "internal/engine/value",
+		"machine/...", "mesh", "internal/ops/kv", "internal/ops/tables", ".", "internal/engine/memory",
+		"internal/engine/openfiles", "internal/ops/secret", "internal/engine/text", "internal/ops/api/...",
+	}},
 	{"internal/ops/web/webtest", nil},
 	{"internal/ops/web", []string{"docs", "codec", ".", "internal/ops/api"}}, // its tests make pictures; the page is files alone
 	{"internal/ops/support", nil},
-	{"internal/ops/doctor", []string{"codec", "status", "internal/engine/datadir", "internal/engine/groupdir", "internal/engine/openfiles", "internal/engine/ledger", "internal/ops/addrs", "internal/ops/alerts", "internal/ops/shell", "p2p", "."}},
+	{"internal/ops/doctor", []string{
+		"codec", "status", "internal/engine/datadir", "internal/engine/groupdir", "internal/engine/openfiles",
+		"internal/engine/ledger", "internal/ops/addrs", "internal/ops/alerts", "internal/ops/shell", "p2p", ".",
+	}},
 	{"internal/testing/sim", []string{
-		"codec", "internal/engine/access", "internal/engine/state", "internal/engine/consensus", "internal/engine/catchup", "internal/engine/groupdir", "internal/engine/ledger", "internal/testing/sim/disk", "actors",
+		"codec", "internal/engine/access", "internal/engine/state", "internal/engine/consensus", "internal/engine/catchup",
+		"internal/engine/groupdir", "internal/engine/ledger", "internal/testing/sim/disk", "actors",
 	}},
 	{"internal/testing/sim/disk", []string{"codec", "internal/engine/ledger"}},
 	{"internal/ops/bench/stage", nil},
 	{"internal/ops/bench", []string{
-		"internal/ops/bench/stage", "codec", "internal/ops/kv", "internal/engine/openfiles", "internal/engine/state/...", "internal/engine/consensus", "internal/engine/groupdir", "internal/engine/ledger", "p2p", ".",
+		"internal/ops/bench/stage", "codec", "internal/ops/kv", "internal/engine/openfiles", "internal/engine/state/...",
+		"internal/engine/consensus", "internal/engine/groupdir", "internal/engine/ledger", "p2p", ".",
 	}},
 	{"internal/ops/config", []string{"internal/engine/text"}},
 	{"internal/ops/logging", nil},
@@ -100,7 +118,11 @@ var layers = []layer{
 // testsMay has more packages that test files may import: machines for tests, and
 // packages that run nodes, damage a ledger, attack a node or measure a disk. They may also
 // import their own package and those below it.
-var testsMay = []string{"codec", "status", "machine/...", "mesh/...", "collections", "internal/engine/state", "internal/engine/value", "internal/engine/pipe", "internal/engine/ledger/ledgertest", "p2p/p2ptest", "internal/ops/bench", "internal/testing/golden", "internal/testing/longtest", "logmeshtest"}
+var testsMay = []string{
+	"codec", "status", "machine/...", "mesh/...", "collections", "internal/engine/state", "internal/engine/value",
+	"internal/engine/pipe", "internal/engine/ledger/ledgertest", "p2p/p2ptest", "internal/ops/bench",
+	"internal/testing/golden", "internal/testing/longtest", "logmeshtest",
+}
 
 // clientTestsMay has the packages with which the tests of the client serve the API.
 var clientTestsMay = []string{".", "internal/ops/api"}
@@ -189,7 +211,8 @@ func libraryRooms(s source) []string {
 			if !strings.HasPrefix(p, r.library) || (within(s.dir(), r.dir+"/...") || within(s.dir(), r.also...)) {
 				continue
 			}
-			if r.part != "" && strings.Contains(p, r.part) && (s.isTest() || within(s.dir(), "internal/ops/cli", "internal/ops/bench", "internal/engine/datadir", "internal/engine/groupdir")) {
+			if r.part != "" && strings.Contains(p, r.part) &&
+				(s.isTest() || within(s.dir(), "internal/ops/cli", "internal/ops/bench", "internal/engine/datadir", "internal/engine/groupdir")) {
 				continue
 			}
 			out = append(out, s.at(spec.Pos(), "%s is known to package %s only: %s", p, r.dir, r.instead))

@@ -44,7 +44,8 @@ func newProcess(m *member) *process {
 	p.group = actors.New(actors.Config{
 		Self: m.peer, Group: group, Ledger: p.ledger, State: p.state, Procedures: procedures, Role: m.wish, Addrs: func() []string { return nil },
 		FromList: m.configured() && m.empty(), Voters: s.Voters, Ephemeral: s.Ephemeral>>m.number&1 == 1, Absence: s.Absence, Invitation: m.invitation(),
-		ServeRate: m.serveRate, Uncompressed: true, ReplaceDead: s.ReplaceDead, HeartbeatTicks: s.Heartbeat, HorizonBlocks: s.Horizon, Window: s.Window, KeepLog: s.KeepLog, Bulk: 4, Prepare: s.Prepare,
+		ServeRate: m.serveRate, Uncompressed: true, ReplaceDead: s.ReplaceDead, HeartbeatTicks: s.Heartbeat,
+		HorizonBlocks: s.Horizon, Window: s.Window, KeepLog: s.KeepLog, Bulk: 4, Prepare: s.Prepare,
 		Scheduler: p, Random: p.random, OnNews: p.told, Logger: slog.New(logChecker{p}),
 	})
 	return p

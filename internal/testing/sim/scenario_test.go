@@ -68,7 +68,10 @@ var styles = [...]style{
 	{ // members are away until the log is past its horizon
 		name: "behind", actions: 22, horizon: 1, fill: 1500, stay: 10 * time.Second, leader: 0,
 		think: 1500 * time.Millisecond, wait: 8 * time.Second, keys: 4, users: 4, rate: 5e3,
-		kinds: []actionKind{doCrash, doCrash, doCrash, doPart, doPart, doCut, doPause, doFill, doFill, doFill, doFill, doFill, doBreakDisk, doBreakDisk, doBreakDisk, doSlowServe, doLie, doForge, doForge, doWeather},
+		kinds: []actionKind{
+			doCrash, doCrash, doCrash, doPart, doPart, doCut, doPause, doFill, doFill, doFill, doFill, doFill, doBreakDisk,
+			doBreakDisk, doBreakDisk, doSlowServe, doLie, doForge, doForge, doWeather,
+		},
 	},
 	{ // members join and leave
 		name: "churn", actions: 16, horizon: 2, fill: 600, stay: 6 * time.Second, leader: 1,

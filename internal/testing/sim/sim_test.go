@@ -143,7 +143,8 @@ const enoughSeeds = 300
 // rare lists events that the simulation must reach to be useful.
 var rare = []string{
 	"adoption", "adoption at open", "extend", "trim", "cancel", "unknown outcome", "wipe", "leave", "break disk",
-	"bridge", "cut", "partition", "pause", "weather", "lying provider", "forging provider", "distrust", "leaves", "voters asked", "slow provider", "slow disk", "strong read", "read after",
+	"bridge", "cut", "partition", "pause", "weather", "lying provider", "forging provider", "distrust", "leaves",
+	"voters asked", "slow provider", "slow disk", "strong read", "read after",
 	"prune", "state from others", "rebase", "founding by a list", "replacement", "return after a removal", "restricted", "expelled", "right changed",
 	"crash all", "revoked", "write of a reader", "range deletion rejected", "expelled node refused", "recovery", "restoration",
 }

@@ -277,7 +277,8 @@ func (l Log) mayLose(why error) error {
 	case l.Alone:
 		return fmt.Errorf("the stored rows cannot be used, and neither the log nor another member has them. Nothing was changed. Restore a backup into another directory: %w", why)
 	case !isCorrupt(why):
-		return fmt.Errorf("the stored rows cannot be opened, and the log begins too late to make them again. Nothing was changed. If other members have the state, move these rows aside: %w", why)
+		return fmt.Errorf("the stored rows cannot be opened, and the log begins too late to make them again. "+
+			"Nothing was changed. If other members have the state, move these rows aside: %w", why)
 	}
 	return nil
 }

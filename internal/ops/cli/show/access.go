@@ -11,7 +11,16 @@ import (
 
 // Access returns the table of nodes, invitations and tokens with their rights.
 func Access(a logmesh.Access) *Table {
-	t := &Table{Columns: []Column{{Head: "KIND"}, {Head: "NAME"}, {Head: "RIGHT"}, {Head: "ENDS", Drop: 1}, {Head: "CAME BY", Drop: 2}, {Head: "NODES", Drop: 3}, {Head: "LINK", Drop: 4}, {Head: "KEY", Drop: 5}}}
+	t := &Table{Columns: []Column{
+		{Head: "KIND"},
+		{Head: "NAME"},
+		{Head: "RIGHT"},
+		{Head: "ENDS", Drop: 1},
+		{Head: "CAME BY", Drop: 2},
+		{Head: "NODES", Drop: 3},
+		{Head: "LINK", Drop: 4},
+		{Head: "KEY", Drop: 5},
+	}}
 	for _, m := range a.Members {
 		if a.Restricted {
 			t.Add(m.Role.String(), m.Peer.Short(), m.Right.String(), moment(m.Ends), m.Invitation, "", link(m))
