@@ -139,7 +139,7 @@ func TestFormatsPageLimits(t *testing.T) {
 	for _, phrase := range []string{
 		"nesting deeper than " + number(maxDepth), "maps of more than " + number(maxPairs) + " keys",
 		"arrays of more than " + number(maxArray) + " items", number(maxItems) + " items in all",
-		"signature of the machine, " + number(maxMachine) + " bytes", "it was told, " + number(maxReason) + " bytes",
+		"`kv/1`; " + number(maxMachine) + " bytes", "it was told, " + number(maxReason) + " bytes",
 		"up to the tree size, " + number(maxFrontier), "peer id, 1 to " + number(maxPeer) + " bytes", "busy; " + number(maxField) + " bytes",
 	} {
 		require.Contains(t, strings.Join(strings.Fields(string(page)), " "), phrase)

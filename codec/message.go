@@ -14,7 +14,7 @@ type (
 	Proof struct {
 		MAC     Hash   `cbor:"1,keyasint"` // HMAC-SHA-256, see p2p
 		Log     LogID  `cbor:"2,keyasint"` // zero: not known yet
-		Machine string `cbor:"3,keyasint"` // the machine's signature
+		Machine string `cbor:"3,keyasint"` // the format of the log's entries
 		Version uint64 `cbor:"4,keyasint"` // the newest that the dialer speaks
 		// Before has the logs that ended with the recoveries before Log, if the dialer
 		// knows them. A listener that still has one of them learns so that it has
@@ -156,7 +156,7 @@ const (
 	MaxRanges    = 64      // ranges in one Fetch or Extend
 	ProofGroup   = 32      // number of blocks whose leaves are sent together
 	maxFrontier  = 128     // hashes on one side of a proof group
-	maxMachine   = 256     // bytes of a machine's signature
+	maxMachine   = 256     // bytes of Proof.Machine
 	maxReason    = 1024    // bytes of a text for people, or of a value in Refuse
 	maxField     = 32      // bytes of the name in Refuse
 	MaxProposals = 1024    // commands in one Propose

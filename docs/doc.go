@@ -1,6 +1,6 @@
 // Package docs tests the documents against the program. The tests run every command in
-// README.md and docs/*.md, follow every link, and decode the bytes in wire.md with a
-// decoder that is written from the documents alone.
+// README.md and docs/*.md, and follow every link. A client that is written from the documents
+// alone decodes the bytes in wire.md, and writes to a group.
 //
 // # Commands
 //

@@ -11,6 +11,7 @@ import (
 	"math/bits"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -95,12 +96,6 @@ func TestWireBond(t *testing.T) {
 			dialer[2].([]byte), listener[2].([]byte), dialer[1].([]byte),
 		}
 	}
-	join := func(parts [][]byte) (out []byte) {
-		for _, part := range parts {
-			out = append(binary.BigEndian.AppendUint32(out, uint32(len(part))), part...)
-		}
-		return out
-	}
 	mac := func(side byte, who fields) []byte {
 		parts := append(begin("logmesh/1/bond", side), who[2].([]byte),
 			[]byte(who[3].(string)), binary.BigEndian.AppendUint64(nil, who[4].(uint64)))
@@ -108,7 +103,7 @@ func TestWireBond(t *testing.T) {
 			parts = append(parts, nil) // no logs before
 		}
 		sum := hmac.New(sha256.New, key)
-		_, _ = sum.Write(join(parts))
+		_, _ = sum.Write(withLengths(parts...))
 		return sum.Sum(nil)
 	}
 	require.Equal(t, proof[1], mac(1, proof), "the dialer's proof")
@@ -120,11 +115,36 @@ func TestWireBond(t *testing.T) {
 	aead, err := chacha20poly1305.NewX(key)
 	require.NoError(t, err)
 	frame := travels[0].raw
-	plain, err := aead.Open(nil, frame[5:29], frame[29:], join(begin("logmesh/2/bond", frame[0])))
+	plain, err := aead.Open(nil, frame[5:29], frame[29:], withLengths(begin("logmesh/2/bond", frame[0])...))
 	require.NoError(t, err)
 	opened, err := decodeCBOR(plain)
 	require.NoError(t, err)
 	require.Equal(t, proof, opened, "the sealed proof")
+}
+
+// withLengths joins fields, each after its length in 4 bytes.
+func withLengths(parts ...[]byte) (out []byte) {
+	for _, part := range parts {
+		out = append(binary.BigEndian.AppendUint32(out, uint32(len(part))), part...)
+	}
+	return out
+}
+
+// TestWireCalls: the table of calls in wire.md has each question of FORMATS.md, whose frames package codec
+// compares with its own.
+func TestWireCalls(t *testing.T) {
+	var questions, listed []string
+	for _, row := range regexp.MustCompile(`(?m)^\| 0x\w+ \| (\w+) \|.*\| call \|$`).FindAllStringSubmatch(read(t, "codec/FORMATS.md"), -1) {
+		questions = append(questions, row[1])
+	}
+	require.NotEmpty(t, questions)
+	_, table, _ := strings.Cut(read(t, "docs/wire.md"), "\n| question |")
+	table, _, _ = strings.Cut(table, "\n\n")
+	for _, row := range strings.Split(table, "\n")[2:] {
+		listed = append(listed, regexp.MustCompile(`[A-Z]\w+`).FindAllString(strings.Split(row, "|")[1], -1)...)
+	}
+	slices.Sort(listed)
+	require.ElementsMatch(t, questions, slices.Compact(listed))
 }
 
 // TestWireFetch proves the block as wire.md says, from the example alone.

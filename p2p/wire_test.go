@@ -55,7 +55,7 @@ func wireBond(t *testing.T) (x exchange, key [32]byte, says codec.Proof, proof *
 		dialerNonce: wireHash(0xd1), listenerNonce: wireHash(0x12),
 	}
 	says, key = codec.Proof{Log: wireLog, Machine: "kv/1", Version: 5}, derive(wireKey, bondLabel)
-	return x, key, says, &codec.Proof{MAC: x.prove(key, sideDialer, says), Log: says.Log, Machine: says.Machine, Version: says.Version, Oldest: 1}
+	return x, key, says, &codec.Proof{MAC: x.prove(key, sideDialer, says), Log: says.Log, Machine: says.Machine, Version: says.Version, Oldest: codec.OldestVersion}
 }
 
 // bondExample returns the transcript of a successful bond.

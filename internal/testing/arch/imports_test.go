@@ -98,7 +98,7 @@ var layers = []layer{
 	{"internal/testing/arch", nil},
 	{"internal/testing/longtest", nil},
 	{"internal/testing/built", []string{"internal/ops/cli"}},
-	{"docs", []string{"internal/testing/built"}}, // its tests know the documents and the built program only
+	{"docs", []string{"internal/testing/built"}}, // its tests know the documents, the built program and libp2p only
 	{"internal/testing/integration", []string{"..."}},
 	{"internal/testing/programs", []string{"..."}},
 	{"logmeshtest", []string{"codec", "machine", "internal/testing/seam", "p2p", "p2p/p2ptest", "."}},
@@ -187,7 +187,7 @@ var dhtDirs = []string{"dht", "internal/testing/dhttest"}
 
 var rooms = []room{
 	{library: "github.com/libp2p/go-libp2p-kad-dht", dir: "dht", also: dhtDirs, instead: "set Config.DHT; tests get a DHT from package dhttest"},
-	{library: "github.com/libp2p/", dir: "p2p", also: dhtDirs, instead: "use what package p2p offers; addresses and peer ids are strings elsewhere"},
+	{library: "github.com/libp2p/", dir: "p2p", also: append([]string{"docs"}, dhtDirs...), instead: "use what package p2p offers; addresses and peer ids are strings elsewhere"},
 	{library: "github.com/multiformats/", dir: "p2p", also: dhtDirs, instead: "let package p2p parse addresses; they are strings elsewhere"},
 	{library: "github.com/chromedp/", dir: "internal/ops/web/webtest", instead: "drive the browser by package webtest"},
 	{library: "github.com/asynkron/protoactor-go", dir: "actors", instead: "send through what package actors offers"},
