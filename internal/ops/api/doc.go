@@ -2,10 +2,11 @@
 // line and monitors use it to read a node's status and its key-value machine.
 // openapi.json, which a node serves at /v1/openapi.json, describes all paths.
 //
-// There are no user accounts. On loopback, every client may read and write. On a Unix
-// socket, only its owner may. On other addresses, clients need the token
-// (Authorization: Bearer TOKEN). /livez, /readyz and the page, which asks for the token, need
-// none. With a Certificate, the server speaks TLS and HTTP/2.
+// A client has the right of the node, or that of its token (Authorization: Bearer TOKEN) if that
+// is lower. A token is one of the group's, or the node's own. Clients need one if the node has its
+// own, or listens neither on loopback nor on a Unix socket, which only its owner can use. /livez,
+// /readyz and the page, which asks for a token, need none. With a Certificate, the server speaks
+// TLS and HTTP/2.
 //
 // A key is the percent-decoded path after /v1/kv/. Slashes need no escape. Only a key of
 // dots (".", "a/../b") needs %2E, because HTTP clients resolve such paths themselves.

@@ -94,7 +94,7 @@ that if too few running voters would be left.
 		return fmt.Sprintf("%s may %v", m.Peer, q.Right), err
 	})
 	rightFlag(cmd, &q.Right, "what the member may do: read, write or operate")
-	cmd.Flags().Var(&span{at: &q.For}, "for", "how `long` an observer keeps the right, and stays a member (default: until it is removed)")
+	cmd.Flags().Var(&span{at: &q.For}, "for", "how long an observer keeps the right, and stays a member (default: until it is removed)")
 	return cmd
 }
 
@@ -136,7 +136,7 @@ func (a *app) accessLog() *cobra.Command {
 		}
 		return a.print(log, a.tableLines(show.AccessLog(log.Changes)))
 	})
-	cmd.Flags().IntVar(&limit, "limit", limit, "how `many` changes, the newest")
+	cmd.Flags().IntVar(&limit, "limit", limit, "`number` of changes, the newest")
 	return a.jsonFlag(cmd, "print JSON")
 }
 
@@ -159,7 +159,7 @@ ends it.`,
 		return err
 	})
 	rightFlag(cmd, &q.Right, "what the clients may do: read, write or operate")
-	cmd.Flags().Var(&span{at: &q.For}, "for", "how `long` the token is valid (default: until it is revoked)")
+	cmd.Flags().Var(&span{at: &q.For}, "for", "how long the token is valid (default: until it is revoked)")
 	return parent(&cobra.Command{Use: "token", Short: "Tokens for HTTP clients"}, cmd)
 }
 

@@ -97,8 +97,9 @@ func start(args []string, in io.Reader, out, err io.Writer) int {
 func (a *app) root() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "logmesh",
-		Short: "A replicated log. A node that is behind catches up from all members at once",
-		Long: `A replicated log. A node that is behind catches up from all members at once.
+		Short: "Replicate a key-value map, or a state machine, among peers",
+		Long: `logmesh runs a node of a replicated key-value map, and operates the nodes of programs that replicate
+their own state machine. A node that is behind catches up from all members at once.
 
 The exit status of every command is one of these:
 
@@ -108,7 +109,7 @@ The exit status of every command is one of these:
 * 3: the node of "logmesh run" was removed from its group
 * 4: the answer is not known. No node, leader or majority answered, or the output cannot be written`,
 		Example: `  logmesh run --found                       found a group on this machine
-  logmesh run --data node2 --join TICKET …  join it: the first node prints the line
+  logmesh run --data node2 --join TICKET …  join it: the first node prints the command
   logmesh kv put greeting hello             write through any node
   logmesh status                            who is there, who leads, who trails`,
 		SilenceErrors: true,

@@ -64,7 +64,7 @@ func (a *app) benchCatchup() *cobra.Command {
 is a process with its own ledger. The measured time ends when the new node has applied the last entry
 and has it on disk.
 
-The same run measures references: one plain stream with the same number of bytes (raw), and replay
+The same run measures references: one libp2p stream with the same number of bytes (raw), and replay
 of the same log from the new node's disk (local). With --bare it also measures the same work as a
 bare pipeline: one provider, proof, decoding, storage and machine, without actors, Raft and client
 sessions.`,
@@ -88,7 +88,7 @@ sessions.`,
 	fl.BoolVar(&cfg.Log, "log", false, "the joining node keeps the whole log, and so fetches it even if the state is smaller")
 	fl.BoolVar(&cfg.Bare, "bare", false, "measure the bare pipeline, too")
 	fl.IntVar(&cfg.Runs, "runs", 1, "`number` of runs; the output has the medians")
-	fl.Float64Var(&cfg.Writes, "writes", 50, "`writes` per second through the leader, before and during the catch-up; with --bare 0")
+	fl.Float64Var(&cfg.Writes, "writes", 50, "`number` of writes per second through the leader, before and during the catch-up; with --bare 0")
 	fl.StringVar(&cfg.Profile, "profile", "", "`directory` for CPU profiles of all processes in the last run")
 	return a.stageFlags(cmd, &cfg.Stage)
 }

@@ -131,7 +131,11 @@ to start, and says what to do.`,
 			return err
 		}
 		if found > 0 {
-			return hinted(fmt.Errorf("%d damages in %s", found, dir), "start the node: it repairs itself, or says what is lost and how to come back with an empty directory")
+			places := "1 place"
+			if found > 1 {
+				places = fmt.Sprintf("%d places", found)
+			}
+			return hinted(fmt.Errorf("%s is damaged, in %s", dir, places), "start the node: it repairs itself, or says what is lost and how to come back with an empty directory")
 		}
 		a.say("no damage in %s", dir)
 		return nil

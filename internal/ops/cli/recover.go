@@ -122,7 +122,7 @@ func (a *app) recover(cfg logmesh.RecoverConfig) error {
 	if _, err := fmt.Fprintln(a.out, r.NewLog); err != nil {
 		return err
 	}
-	a.say("start it; it prints the line with which others join:")
+	a.say("start it; it prints the command with which others join:")
 	line, _ := startLine(cfg.Data, cfg.Group)
 	a.say("  %s", line)
 	a.say("Members from before move their data directories away, keep them, and join with empty ones.")

@@ -41,7 +41,7 @@ var subsystems = []struct{ name, about string }{
 	{"relay", "Relays and hole punching"},
 	{"gossip", "Gossip"},
 	{"actors", "Actors"},
-	{"mesh", "Streams and functions. The group is empty if all nodes of the network use them"},
+	{"mesh", "Streams and functions"},
 	{"http", "The HTTP API"},
 }
 
@@ -53,7 +53,7 @@ const referenceHead = `# Metrics
 library registers ` + "`Node.Collector()`" + ` instead. Almost all values are computed during a scrape.
 
 The label ` + "`group`" + ` is a group's name, ` + "`peer`" + ` the peer id of a member. The values of other labels are
-listed with each metric. Counters start at 0 when the group is opened.
+listed with each metric. A stream or function of the whole network has an empty group. Counters start at 0 when the group is opened.
 
 A scrape also has metrics of the Go runtime (` + "`go_`" + `), of the process (` + "`process_`" + `) and
 of go-libp2p (` + "`libp2p_`" + `: connections, transports, identify). libp2p's metrics are
