@@ -37,7 +37,6 @@ var norun = map[string]map[string]string{
 	"docs/recovery.md": {
 		"logmesh recover --data DIR\n":   "it has to be done to a group that is lost: internal/ops/cli/testdata/recover.txtar does",
 		"logmesh recover --data DIR --i": "the same",
-		"mv node2 node2.old":             "the same",
 	},
 	"docs/relay.md": {
 		"logmesh relay --listen": "it needs nginx and a name: testnet/nat_relay_test.go has them",

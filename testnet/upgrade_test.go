@@ -16,7 +16,7 @@ import (
 // tables is the last commit whose program logs requests instead of what they wrote.
 const tables = "e6a5d6a983318edcdcba0885b072b164260e718a"
 
-// M10: an older program and this one refuse each other by name, and a start in an older
+// M9: an older program and this one refuse each other by name, and a start in an older
 // directory says what to do, and changes nothing.
 func TestOlderProgram(t *testing.T) {
 	longtest.Skip(t)

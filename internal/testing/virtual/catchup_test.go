@@ -36,8 +36,8 @@ func equal(n int, roundTrip time.Duration, seconds float64) scenario {
 	return s
 }
 
-// demand has the limits that a test checks. A ratio below the goal in
-// docs/simulation.md shows that the goal is missed.
+// demand has the limits that a test checks. A ratio below that of bar
+// shows that the goal is missed.
 type demand struct {
 	ratio   float64 // minimum part of the rate of raw streams
 	doubled float64 // maximum part of the log's bytes that arrives twice
