@@ -68,7 +68,7 @@ func addIndex[I, K comparable, V any](m *Map[K, V], name string, by func(K, V) I
 		x.zero = appendKey(from, zero)
 	}
 	m.indexes = append(m.indexes, x)
-	m.machine.AddIndex(from, m.keyed(), &state.Index{Kinds: x.kinds, Entry: forClients.entryOf})
+	state.AddIndex(m.machine, from, m.keyed(), &state.Index{Kinds: x.kinds, Entry: forClients.entryOf})
 	return x
 }
 

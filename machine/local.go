@@ -47,31 +47,14 @@ func RunLocal(tx *Tx, procedure string, argument []byte) (answer []byte, err err
 	return nil, value.DecodeError(answer, "")
 }
 
-// wrapperByte begins an argument that is a wrapper. No CBOR begins with it. So leaders of the releases answer that
-// they cannot read the argument, and no argument of an HTTP client is a wrapper.
-const wrapperByte = 0xff
-
-// Encoded is a procedure with argument and result in CBOR. It is for packages of this module.
-type Encoded = func(tx *Tx, argument []byte) ([]byte, error)
-
-// OpenWrapper runs in place of a procedure that CallWrapper has called. It is for packages of this module: package kv
-// sets it when it is initialized.
-var OpenWrapper func(tx *Tx, content []byte, procedure Encoded) ([]byte, error)
-
-// CallWrapper is like Host.Call, but the leader passes the content and the procedure to OpenWrapper. The error is
-// state.ErrOlder if the leader cannot do that. CallWrapper is for packages of this module.
-func CallWrapper(ctx context.Context, h Host, procedure string, content []byte) ([]byte, error) {
-	return h.Call(ctx, procedure, append([]byte{wrapperByte}, content...))
-}
-
 // runCall runs a procedure on an argument, which may be a wrapper.
-func runCall(tx *Tx, argument []byte, procedure Encoded) ([]byte, error) {
+func runCall(tx *Tx, argument []byte, procedure func(*Tx, []byte) ([]byte, error)) ([]byte, error) {
 	switch {
-	case len(argument) == 0 || argument[0] != wrapperByte:
+	case len(argument) == 0 || argument[0] != state.WrapperByte:
 		return procedure(tx, argument)
-	case OpenWrapper == nil:
+	case state.OpenWrapper == nil:
 		tx.t.Lacks = true
 		return nil, fmt.Errorf("%w: the leader's program lacks package admin", state.ErrOlder)
 	}
-	return OpenWrapper(tx, argument[1:], procedure)
+	return state.OpenWrapper(tx, argument[1:], func(argument []byte) ([]byte, error) { return procedure(tx, argument) })
 }

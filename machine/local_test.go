@@ -50,7 +50,7 @@ func TestCallLocal(t *testing.T) {
 func TestWrapperNeedsPackage(t *testing.T) {
 	m := machine.New("m")
 	machine.Define(m, "p", func(*machine.Tx, any) (bool, error) { panic("it has run") })
-	_, err := machine.CallWrapper(t.Context(), machinetest.New(m), "m.p", []byte{1})
+	_, err := machinetest.New(m).Call(t.Context(), "m.p", state.Wrap([]byte{1}))
 	require.ErrorIs(t, err, state.ErrOlder)
 
 	all, err := machine.Collect([]*machine.Machine{m})

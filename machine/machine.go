@@ -50,8 +50,12 @@ type Machine struct {
 	tables     map[string]bool
 	procedures map[string]state.Procedure
 	types      map[string][2]reflect.Type // of the procedures' arguments and results
-	indexes    indexes
+
+	indexes
 }
+
+// indexes lets state.AddIndex reach a Machine without an exported name in this package.
+type indexes = state.Indexes
 
 // New returns a machine. The name is part of the key of every row, so it must not change.
 // A group cannot run two machines with the same name.

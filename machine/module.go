@@ -36,46 +36,6 @@ func (m *Machine) AddTable(name string) {
 	m.tables[name] = true
 }
 
-// indexes has the indexes of a machine, by the beginning of their entries.
-type indexes struct {
-	fixed map[string]*state.Index
-	keyed map[string]*state.Index // of collections with keys of their own, which a program creates without end
-}
-
-// maxKeyedIndexes limits indexes.keyed.
-const maxKeyedIndexes = 1000
-
-// AddIndex lets the node check the entries of an index for its clients. The machine may forget an index of a collection
-// with keys of its own. AddIndex is for packages of this module.
-func (m *Machine) AddIndex(prefix string, keyed bool, x *state.Index) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.indexes.fixed == nil {
-		m.indexes = indexes{map[string]*state.Index{}, map[string]*state.Index{}}
-	}
-	if !keyed {
-		m.indexes.fixed[prefix] = x
-		return
-	}
-	if m.indexes.keyed[prefix] == nil && len(m.indexes.keyed) >= maxKeyedIndexes {
-		for other := range m.indexes.keyed {
-			delete(m.indexes.keyed, other)
-			break
-		}
-	}
-	m.indexes.keyed[prefix] = x
-}
-
-// findIndex returns the index whose entries begin with prefix, or nil.
-func findIndex(machines []*Machine, prefix string) (x *state.Index) {
-	for _, m := range machines {
-		m.mu.Lock()
-		x = cmp.Or(x, m.indexes.fixed[prefix], m.indexes.keyed[prefix])
-		m.mu.Unlock()
-	}
-	return x
-}
-
 // StateTx returns the transaction below v. It is for packages of this module.
 func StateTx(v View) *state.Tx { return v.tx() }
 
@@ -105,7 +65,12 @@ func Collect(machines []*Machine) (*state.Machines, error) {
 		}
 	}
 	machines = slices.Clone(machines)
-	all.Index = func(prefix string) *state.Index { return findIndex(machines, prefix) }
+	all.Index = func(prefix string) (x *state.Index) {
+		for _, m := range machines {
+			x = cmp.Or(x, state.FindIndex(m, prefix))
+		}
+		return x
+	}
 	return all, nil
 }
 

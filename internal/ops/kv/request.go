@@ -64,17 +64,17 @@ func (q *Request) Once(tx *machine.Tx, f func() (Answer, error)) (Answer, error)
 
 // Run carries out the request in an Update. It ignores the ID; see Once.
 func (q *Request) Run(tx *machine.Tx) (Answer, error) {
-	return q.run(tx, func(tx *machine.Tx, argument []byte) ([]byte, error) {
+	return q.run(tx, func(argument []byte) ([]byte, error) {
 		return machine.RunLocal(tx, q.Procedure, argument)
 	})
 }
 
-func (q *Request) run(tx *machine.Tx, procedure machine.Encoded) (Answer, error) {
+func (q *Request) run(tx *machine.Tx, procedure func(argument []byte) ([]byte, error)) (Answer, error) {
 	if q.Change != nil {
 		existed, err := q.Change.apply(tx)
 		return Answer{Result: strconv.AppendBool(nil, existed)}, err
 	}
-	result, err := procedure(tx, q.Argument)
+	result, err := procedure(q.Argument)
 	return Answer{Result: result}, err
 }
 
@@ -89,7 +89,7 @@ func (q *Request) Send(ctx context.Context, h machine.Host) (result []byte, err 
 		return nil, err
 	}
 	// A Change goes to a procedure that the releases have. An unknown name would make them hand over the leadership.
-	result, err = machine.CallWrapper(ctx, h, cmp.Or(q.Procedure, "logmesh.put"), content)
+	result, err = h.Call(ctx, cmp.Or(q.Procedure, "logmesh.put"), state.Wrap(content))
 	if !errors.As(err, new(*machine.RejectedError)) && (errors.Is(err, state.ErrOlder) || errors.Is(err, machine.ErrTooLarge)) {
 		return nil, ErrNeedsUpdate
 	}
@@ -110,13 +110,14 @@ func (q *Request) Kept(ctx context.Context, h machine.Host) (a Answer, err error
 	return a, err
 }
 
-func init() { machine.OpenWrapper = openWrapper }
+func init() { state.OpenWrapper = openWrapper }
 
 // maxCopied limits a result that an entry has twice, as its answer and in the kept row, in bytes.
 const maxCopied = 256
 
 // openWrapper is the leader's part of Send.
-func openWrapper(tx *machine.Tx, content []byte, procedure machine.Encoded) ([]byte, error) {
+func openWrapper(machineTx any, content []byte, procedure func(argument []byte) ([]byte, error)) ([]byte, error) {
+	tx := machineTx.(*machine.Tx)
 	var q Request
 	if err := value.Decode(content, &q); err != nil {
 		return nil, fmt.Errorf("%w: %w", state.ErrOlder, err)
