@@ -72,6 +72,9 @@ linters:
       - { linters: [lll], path: ^actors/|sim/bites_test\.go } # until the actors are split
       - linters: [revive] # "ErrX: what happened" is a good comment, too
         text: should be of the form
+      - linters: [staticcheck] # names that are marked for users, and that this module needs
+        path-except: ^examples/|(^|/)example[a-z_]*_test\.go$
+        text: "^SA1019: .* is deprecated: Only logmesh itself calls this\\."
       - path: _test\.go
         linters: [revive]
         text: prefer not to defer inside loops

@@ -11,14 +11,18 @@ import (
 )
 
 // Types returns the types of a procedure's argument and result, by its name "machine.procedure". They are nil if this
-// node does not run it. Types is for packages of this module.
+// node does not run it.
+//
+// Deprecated: Only logmesh itself calls this. A Procedure has its types as parameters.
 func Types(v View, procedure string) (argument, result reflect.Type) {
 	t := v.tx().Local().Types[procedure]
 	return t[0], t[1]
 }
 
 // CallLocal calls a procedure that this node runs, with argument and result in CBOR. If the leader has another version
-// of it, this node runs it in an Update, as Procedure.Call does. CallLocal is for packages of this module.
+// of it, this node runs it in an Update, as Procedure.Call does.
+//
+// Deprecated: Only logmesh itself calls this. Use Procedure.Call.
 func CallLocal(ctx context.Context, h Host, procedure string, argument []byte) (answer []byte, err error) {
 	answer, err = h.Call(ctx, procedure, argument)
 	if errors.Is(err, state.ErrOlder) {
@@ -30,8 +34,9 @@ func CallLocal(ctx context.Context, h Host, procedure string, argument []byte) (
 	return answer, err
 }
 
-// RunLocal runs a procedure of this node as a part of a transaction, which must end with its error. RunLocal is for
-// packages of this module.
+// RunLocal runs a procedure of this node as a part of a transaction, which must end with its error.
+//
+// Deprecated: Only logmesh itself calls this. Call the procedure's function with the Tx.
 func RunLocal(tx *Tx, procedure string, argument []byte) (answer []byte, err error) {
 	run := tx.t.Local().Procedures[procedure]
 	if run == nil {

@@ -24,6 +24,9 @@
 // The log replicates the rows that a transaction wrote, not the code that wrote them. That
 // code may therefore read clocks, random numbers and variables, and members may run
 // different versions of it.
+//
+// A program needs New, Define and the methods of Host; docs/library.md is the guide. Skip the functions CallLocal,
+// Collect, NewBuiltin, NewHost, RunLocal, StateTx and Types: only logmesh itself calls them.
 package machine
 
 import (

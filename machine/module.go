@@ -14,8 +14,9 @@ import (
 // builtin has the machines that NewBuiltin returned.
 var builtin []*Machine
 
-// NewBuiltin returns a machine that every group runs. It is for packages of this module, which call it when they
-// are initialized.
+// NewBuiltin returns a machine that every group runs. A package calls it when it is initialized.
+//
+// Deprecated: Only logmesh itself calls this. Use New.
 func NewBuiltin(name string) *Machine {
 	m := New(name)
 	builtin = append(builtin, m)
@@ -25,8 +26,9 @@ func NewBuiltin(name string) *Machine {
 // Name returns the name that was passed to New.
 func (m *Machine) Name() string { return m.name }
 
-// AddTable adds a table, and panics if the machine has it already. It is for packages of this module: a
-// constructor of package collections calls it.
+// AddTable adds a table, and panics if the machine has it already.
+//
+// Deprecated: Only logmesh itself calls this. Use a constructor of package collections.
 func (m *Machine) AddTable(name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -36,13 +38,19 @@ func (m *Machine) AddTable(name string) {
 	m.tables[name] = true
 }
 
-// StateTx returns the transaction below v. It is for packages of this module.
+// StateTx returns the transaction below v.
+//
+// Deprecated: Only logmesh itself calls this. Use package collections.
 func StateTx(v View) *state.Tx { return v.tx() }
 
-// NewHost returns a Host that runs machines on a replicated state. It is for packages of this module.
+// NewHost returns a Host that runs machines on a replicated state.
+//
+// Deprecated: Only logmesh itself calls this. Use logmesh.Node.Join or machinetest.New.
 func NewHost(b state.Backend) Host { return &host{Backend: b, turns: map[string]*turn{}} }
 
-// Collect returns what a state needs to run the machines and the built-in ones. It is for packages of this module.
+// Collect returns what a state needs to run the machines and the built-in ones.
+//
+// Deprecated: Only logmesh itself calls this. Use logmesh.Node.Join or machinetest.New.
 func Collect(machines []*Machine) (*state.Machines, error) {
 	all := &state.Machines{Names: map[string]bool{}, Procedures: map[string]state.Procedure{}, Types: map[string][2]reflect.Type{}}
 	for _, m := range machines {

@@ -18,6 +18,13 @@ var errNested = errors.New("this write, inside the function of an Update, change
 	"so it could never commit: write with the function's Tx, or do this before or after the Update")
 
 // nests knows what goroutines write inside the functions of Updates, with further Updates and Calls.
+//
+// An inner write that changes what the outer Update has read makes that Update conflict and run again, without end.
+// To return errNested instead, the inner call must know that it runs inside an Update. A context cannot tell it:
+// the function of an Update gets only a Tx, so its inner calls use a context from outside. Other goroutines may
+// share that context, and their writes are ordinary conflicts. Only the goroutine links the two calls, and Go has
+// no storage for a goroutine. So nested looks for the function call on the stack, and keys this map by the goroutine's id.
+// It walks the stack only while some Update runs its function. Only nested writes, and Updates that overlap one, read the id.
 var nests struct {
 	running atomic.Int64  // functions of Updates
 	begun   atomic.Uint64 // writes inside them

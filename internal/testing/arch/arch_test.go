@@ -140,7 +140,7 @@ func sources(t *testing.T) []source {
 type rule func(source) []string
 
 // rules are all rules for Go files.
-var rules = []rule{importDirection, libraryRooms, purity, noSleepInTests, noLeftovers, noWallDurations}
+var rules = []rule{importDirection, libraryRooms, purity, noSleepInTests, noLeftovers, noWallDurations, noInnerNames}
 
 func TestArchitecture(t *testing.T) {
 	for _, s := range sources(t) {

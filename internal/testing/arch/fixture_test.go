@@ -28,6 +28,12 @@ var fixtures = []struct {
 	{"program to root", "internal/ops/cli/x.go", `import "github.com/logmesh/logmesh"`, ""},
 	{"own package in a test", "internal/engine/ledger/x_test.go", `import "github.com/logmesh/logmesh/internal/engine/ledger"`, ""},
 
+	{"a new inner name", "machine/x.go", "// X is for packages of this module.\nfunc X() {}", "X is not for users"},
+	{"a new deprecated name", "x.go", "// Deprecated: Only logmesh itself calls this.\nfunc (g *Group) X() {}", "Group.X is not for users"},
+	{"an internal type in a signature", "machine/x.go", "import \"github.com/logmesh/logmesh/internal/engine/state\"\nvar X func(*state.Tx)", "X is not for users"},
+	{"a released inner name without its mark", "machine/x.go", "func StateTx() {}", "StateTx needs the paragraph"},
+	{"an internal type in a body", "machine/x.go", "import \"github.com/logmesh/logmesh/internal/engine/state\"\nfunc X() { state.X() }", ""},
+
 	{"libp2p outside", "actors/x.go", `import "github.com/libp2p/go-libp2p/core/peer"`, "known to package p2p only"},
 	{"libp2p in a test outside", "actors/x_test.go", `import "github.com/libp2p/go-libp2p/x/simlibp2p"`, "known to package p2p only"},
 	{"multiaddr outside", "x.go", `import "github.com/multiformats/go-multiaddr"`, "known to package p2p only"},
