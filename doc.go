@@ -22,4 +22,6 @@
 // applied on the member that was asked. It is applied exactly once, also when leaders
 // change. Errors distinguish a transaction that may still be applied from one that never will
 // be: see Group.Update.
+//
+// docs/library.md is the guide. It builds a whole service, and runs it on three nodes.
 package logmesh

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log"
 	"log/slog"
+	"os"
 	"time"
 
 	"github.com/logmesh/logmesh"
@@ -36,7 +36,7 @@ func Example() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	key := logmesh.NewKey()
-	quiet := slog.New(slog.NewTextHandler(io.Discard, nil))
+	quiet := slog.New(slog.DiscardHandler)
 
 	var peers []string
 	var last *logmesh.Group
@@ -76,4 +76,67 @@ func Example() {
 	// sold out true
 	// 1 order
 	// <nil>
+}
+
+// A node with a directory has its rows again after a restart.
+func ExampleOpen() {
+	ctx := context.Background()
+	dir, err := os.MkdirTemp("", "node")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	key := logmesh.NewKey() // a program stores it: the directory does not
+
+	for range 2 {
+		node, err := logmesh.Open(ctx, logmesh.Config{Data: dir, Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			log.Fatal(err)
+		}
+		group, err := node.Join(ctx, logmesh.GroupConfig{Key: key, Found: true}, shop)
+		if err != nil {
+			log.Fatal(err)
+		}
+		var n int
+		err = group.Update(ctx, func(tx *machine.Tx) error {
+			orders.Append(tx, "tea")
+			n = orders.Len(tx)
+			return nil
+		})
+		fmt.Println(n, errors.Join(err, node.Close()))
+	}
+	// Output:
+	// 1 <nil>
+	// 2 <nil>
+}
+
+// A second node joins with one text, which has the addresses and the key.
+func ExampleNode_Join() {
+	ctx := context.Background()
+	quiet := slog.New(slog.DiscardHandler)
+	first, err := logmesh.Open(ctx, logmesh.Config{Logger: quiet})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer first.Close()
+	key := logmesh.NewKey()
+	founded, err := first.Join(ctx, logmesh.GroupConfig{Key: key, Found: true}, shop)
+	if err != nil {
+		log.Fatal(err)
+	}
+	ticket := logmesh.TicketTo(founded.Status())
+	ticket.Key = key // the ticket is a secret now
+
+	second, err := logmesh.Open(ctx, logmesh.Config{Peers: []string{ticket.String()}, Logger: quiet})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer second.Close()
+	joined, err := second.Join(ctx, logmesh.GroupConfig{Role: logmesh.RoleObserver}, shop)
+	if err != nil {
+		log.Fatal(err)
+	}
+	status, err := joined.Wait(ctx, logmesh.Online)
+	fmt.Println(status.Role, err)
+	// Output: observer <nil>
 }

@@ -1,4 +1,14 @@
-// Package collections provides typed collections, stored as rows in a machine's tables.
+// Package collections provides typed collections, stored as rows in a machine's tables. It has these types:
+//
+//   - [Map]: a value for each key, in key order, with or without a lifetime
+//   - [Index]: the rows of a Map by another value; see [NewIndex] and [NewUniqueIndex]
+//   - [Set]: keys alone
+//   - [Cell]: one value
+//   - [Once]: one value that never changes
+//   - [List]: a sequence
+//   - [PriorityQueue]: keys in the order of a priority
+//   - [Queue]: jobs for workers on all members, also on a [Schedule]
+//   - [Lock]: one holder in the group, or a leader
 //
 // A collection value holds no data. It describes where its rows are and what type they
 // have, and is usually a package-level variable. Methods take the transaction to work in,
