@@ -37,15 +37,15 @@ type taken struct {
 	ID    string
 	Tries int
 	Value cbor.RawMessage
-	Lease time.Duration `cbor:",omitzero"` // 0: the caller has asked for none, or the leader runs version 0.1.0; then it is hold
+	Lease time.Duration `cbor:",omitzero"` // 0: the caller has asked for none, or the leader runs 0.1.0; then it is defaultLease
 }
 
 const (
 	// maxClockSkew is by how much the clocks of members may differ without a delay of jobs. Only the expiry of an alarm
 	// counts, so a job behind one that is scheduled may be ready.
 	maxClockSkew = time.Minute
-	// jobPatience is how long a job waits for the node whose workers have waited longest.
-	jobPatience = 100 * time.Millisecond
+	// jobTurnTimeout is how long a job waits for the node whose workers have waited longest.
+	jobTurnTimeout = 100 * time.Millisecond
 	// maxStale limits the stale rows of urgent that one transaction corrects.
 	maxStale = 100
 )
@@ -67,18 +67,18 @@ func dispatch(tx *machine.Tx, a queueArgument) (taken, error) {
 			}
 			id = k.Key
 		}
-		if ready++; !t.Turn(q.jobs.from, ready, jobPatience) {
+		if ready++; !t.Turn(q.jobs.from, ready, jobTurnTimeout) {
 			continue // more jobs may be ready than nodes wait
 		}
 		q.correct(tx, stale, q.maxValue()-len(j.Value))
 		q.remove(tx, id, j)
 		j.Tries++
-		j.At = groupTime(tx).Add(cmp.Or(a.After, hold))
+		j.At = groupTime(tx).Add(cmp.Or(a.After, defaultLease))
 		q.add(tx, id, j)
 		return taken{id, j.Tries, j.Value, a.After}, nil
 	}
 	if ready == 0 {
-		t.Turn(q.jobs.from, 0, jobPatience)
+		t.Turn(q.jobs.from, 0, jobTurnTimeout)
 	}
 	return taken{}, machine.NotYet
 }
@@ -132,7 +132,7 @@ func (q *queue) correct(tx *machine.Tx, stale []urgentKey, room int) {
 
 // renew sets the time from which another worker can take a job. It prolongs only the job's alarm.
 //
-// A worker of version 0.1.0 also calls it after a failure, with the default backoff. Then the job moves to its new time.
+// A worker of 0.1.0 also calls it after a failure, with the default backoff. Then the job moves to its new time.
 func renew(tx *machine.Tx, a queueArgument) (bool, error) {
 	q := queueAt(a.Queue.table())
 	j, ok := q.jobs.Get(tx, a.ID)

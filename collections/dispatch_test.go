@@ -141,7 +141,7 @@ func TestWorkOutlastsRefusals(t *testing.T) {
 
 // Renewals and reports do not write the job's row, with short and long leases.
 func TestRunningJobIsNotWritten(t *testing.T) {
-	for _, lease := range []time.Duration{time.Second, hold, time.Hour} {
+	for _, lease := range []time.Duration{time.Second, defaultLease, time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
 			m := machine.New("m")
 			q := NewQueue[int](m, "jobs").With(QueueOptions{Lease: lease})
@@ -165,7 +165,7 @@ func TestRunningJobIsNotWritten(t *testing.T) {
 	}
 }
 
-// A failure that a worker of version 0.1.0 reports moves the job to the time of its next try. A renewal that comes after
+// A failure that a worker of 0.1.0 reports moves the job to the time of its next try. A renewal that comes after
 // a failure does not shorten the backoff.
 func TestRenewalsAndFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -182,7 +182,7 @@ func TestRenewalsAndFailures(t *testing.T) {
 			require.Equal(t, time.Second, j.At.Sub(tx.Now()))
 		})
 		q.fail(t.Context(), g, got, "no")
-		_, err = renewJob.Call(t.Context(), g, renewal(q.q.place(), got, hold))
+		_, err = renewJob.Call(t.Context(), g, renewal(q.q.place(), got, defaultLease))
 		require.ErrorIs(t, err, ErrLost)
 	})
 }

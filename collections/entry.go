@@ -106,7 +106,8 @@ func deleteEntry(tx *state.Tx, entry string) {
 }
 
 func (x *index[K, V]) tooLong(tx *state.Tx, key string) error {
-	return fmt.Errorf("%s: the value and the key of row %s have more than 64 KiB together: index a shorter value: %w", x, x.of.keyText(tx, key), machine.ErrTooLarge)
+	return fmt.Errorf("%s: the value and the key of row %s have more than 64 KiB together: index a shorter value: %w",
+		x, x.of.keyText(tx, key), machine.ErrTooLarge)
 }
 
 // constrains reports whether no other row may have the value in an entry.

@@ -200,7 +200,7 @@ func TestUniqueAtOnce(t *testing.T) {
 func TestBuildFindsDuplicates(t *testing.T) {
 	g, rows, old := twoPrograms[int, string]()
 	x := collections.NewUniqueIndex(rows, "x", byValue)
-	plain := collections.NewIndex(collections.NewMap[int, string](machine.New("m"), "rows"), "x", byValue)
+	nonUnique := collections.NewIndex(collections.NewMap[int, string](machine.New("m"), "rows"), "x", byValue)
 	built := func() (is bool) { view(t, g, func(v machine.View) { is = x.Built(v) }); return is }
 	update(t, g, func(tx *machine.Tx) {
 		for k := range 2500 {
@@ -211,7 +211,7 @@ func TestBuildFindsDuplicates(t *testing.T) {
 	})
 	require.False(t, built())
 	require.EqualError(t, x.Build(t.Context(), g), `m.rows: index "x": rows 0 and 2499: two rows have the same value in a unique index`)
-	require.NoError(t, plain.Build(t.Context(), g))
+	require.NoError(t, nonUnique.Build(t.Context(), g))
 	require.False(t, built())
 	view(t, g, func(v machine.View) { require.Equal(t, []int{0, 2499}, keysIn(x.Get(v, "0"))) })
 	update(t, g, func(tx *machine.Tx) { rows.Set(tx, 0, "0") })

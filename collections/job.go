@@ -37,7 +37,7 @@ type JobStatus[T any] struct {
 	Error    string    `json:"error,omitempty"`    // of the last try, if it has failed
 }
 
-// details are what the group knows about a job besides the rows that programs of version 0.1.0 write, too. So they may be
+// details are what the group knows about a job besides the rows that programs of 0.1.0 write, too. So they may be
 // missing, or stay when the job has ended. Those of unfinished jobs therefore expire.
 type details struct {
 	Returned int    `cbor:",omitzero"` // the last try after which the job was returned to the queue
@@ -60,7 +60,7 @@ func (q *queue) status(v machine.View, id string) (d details, ok bool) {
 	d, ok = q.details.Get(v, id)
 	j, exists := q.jobs.Get(v, id)
 	if !exists {
-		if ok && d.State == "" { // a program of version 0.1.0 has ended the job
+		if ok && d.State == "" { // a program of 0.1.0 has ended the job
 			d.State = JobDone
 		}
 		return d, ok

@@ -27,11 +27,11 @@ type queue struct {
 	alarms *Map[turnKey, struct{}] // a row expires at its job's time or at the end of its lease, which wakes the workers
 	free   *Map[string, int]       // how many tries of a job do not count; no row: 0
 
-	// Programs of version 0.1.0 do not know these parts, but take, renew and end jobs.
+	// Programs of 0.1.0 do not know these parts, but take, renew and end jobs.
 	details *Map[string, details]
 	dead    *Map[turnKey, struct{}] // the dead letters, by the time of their last failure
 
-	// Programs of version 0.2.0 do not know these parts either. So their rows may name a job that has moved or ended.
+	// Programs of 0.2.0 do not know these parts either. So their rows may name a job that has moved or ended.
 	urgent *Map[urgentKey, struct{}] // the rows of order whose jobs have a priority
 	keys   *Map[string, string]      // the newest job with a key, by the hash of that key
 }

@@ -12,15 +12,17 @@ import (
 )
 
 const (
-	// hold is the default lease of a lock or job: it is lost when its holder has not renewed it for this long.
-	hold = 10 * time.Second
-	// maxClockDrift is by how much the clocks of a process may differ. They part when the machine
-	// is suspended: the monotonic clock then stands still.
+	// defaultLease is the time after which a lock or job is lost if its holder has not renewed it.
+	defaultLease = 10 * time.Second
+	// maxClockDrift is by how much the wall clock may run ahead of the monotonic clock. That happens when the
+	// computer is suspended: the monotonic clock then stands still.
 	maxClockDrift = time.Second
 )
 
 // leaseOf returns the lease for an option.
-func leaseOf(option time.Duration) time.Duration { return max(cmp.Or(option, hold), time.Second) }
+func leaseOf(option time.Duration) time.Duration {
+	return max(cmp.Or(option, defaultLease), time.Second)
+}
 
 // ErrLost means that the caller no longer holds the lock or job.
 var ErrLost = errors.New("no longer held")
@@ -28,14 +30,14 @@ var ErrLost = errors.New("no longer held")
 // builtin holds the procedures of Lock and Queue. Every node runs them.
 var builtin = machine.NewBuiltin("collections")
 
-// patience is how long a former holder waits until the group knows that the lock or job is free.
-const patience = hold / 10
+// releaseTimeout is how long a former holder waits until the group knows that the lock or job is free.
+const releaseTimeout = defaultLease / 10
 
 // finish runs f in the background, also if ctx has ended, and waits for it up to a limit. If the group is about to close,
-// the limit is patience: afterwards f could do nothing.
+// the limit is releaseTimeout: afterwards f could do nothing.
 func finish(ctx context.Context, limit time.Duration, f func(context.Context)) {
 	if errors.Is(context.Cause(ctx), state.ErrClosed) {
-		limit = patience
+		limit = releaseTimeout
 	}
 	done := make(chan struct{})
 	go func() {
@@ -78,7 +80,9 @@ func closedError(ctx context.Context, err error) error {
 // up to a limit.
 //
 // A call that runs as an Update has no answer. It returns the result of its last run also with an error.
-func take[R any](ctx context.Context, call func(context.Context) (R, error), limit time.Duration, giveBack func(context.Context, R)) (r R, asked time.Time, err error) {
+func take[R any](
+	ctx context.Context, call func(context.Context) (R, error), limit time.Duration, giveBack func(context.Context, R),
+) (r R, asked time.Time, err error) {
 	var outcome func() ([]byte, bool)
 	a := &state.Acquisition{Asked: time.Now(), Late: func(f func() ([]byte, bool)) { outcome = f }}
 	if err := ctx.Err(); err != nil {
@@ -101,7 +105,7 @@ func take[R any](ctx context.Context, call func(context.Context) (R, error), lim
 
 // lease renews a lock or job while its holder works.
 type lease struct {
-	hold    time.Duration
+	length  time.Duration
 	renew   func(context.Context) error
 	release func(context.Context)
 	asked   time.Time // when the last successful renewal was sent
@@ -110,8 +114,8 @@ type lease struct {
 // during runs f, and renews the lease until f returns. The context of f ends before the lease
 // does. Then during releases the lease, also if f has panicked or has ended its goroutine.
 func (l *lease) during(ctx context.Context, f func(context.Context) error) error {
-	defer finish(ctx, patience, l.release)
-	if time.Since(l.asked) > l.hold/10 { // the answer took long
+	defer finish(ctx, releaseTimeout, l.release)
+	if time.Since(l.asked) > l.length/10 { // the answer took long
 		now := time.Now()
 		if err := l.renew(ctx); err != nil {
 			return err
@@ -131,7 +135,7 @@ func (l *lease) during(ctx context.Context, f func(context.Context) error) error
 	defer stop()
 	err := f(mine)
 	stop()
-	if errors.Is(context.Cause(mine), ErrLost) || time.Since(l.asked) >= l.hold {
+	if errors.Is(context.Cause(mine), ErrLost) || time.Since(l.asked) >= l.length {
 		err = errors.Join(ErrLost, err)
 	}
 	return err
@@ -139,12 +143,12 @@ func (l *lease) during(ctx context.Context, f func(context.Context) error) error
 
 // keep renews the lease until ctx ends. It calls lose when the lease may end soon.
 func (l *lease) keep(ctx context.Context, lose context.CancelCauseFunc) {
-	safe := l.hold / 10 * 9 // after the last successful renewal
+	safe := l.length / 10 * 9 // after the last successful renewal
 	expiry := time.AfterFunc(safe-time.Since(l.asked), func() { lose(ErrLost) })
 	defer expiry.Stop()
-	tick := time.NewTicker(l.hold / 4)
+	tick := time.NewTicker(l.length / 4)
 	defer tick.Stop()
-	look := time.NewTicker(hold / 4) // at the wall clock, however long the lease is
+	look := time.NewTicker(defaultLease / 4) // at the wall clock, however long the lease is
 	defer look.Stop()
 	for {
 		due := false

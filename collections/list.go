@@ -209,7 +209,7 @@ func (l *List[T]) seen(v machine.View) *value.Elements {
 	return seen
 }
 
-// see notes that the transaction reads or removes the element at a position.
+// see records that the transaction reads or removes the element at a position.
 func (l *List[T]) see(v machine.View, at int64, removed bool) {
 	if seen := l.seen(v); seen != nil {
 		data, _ := l.rows.tx(v).Get(l.rows.key(at))

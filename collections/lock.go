@@ -39,7 +39,7 @@ type holder struct {
 func NewLock(m *machine.Machine, name string, of ...any) *Lock { return lockAt(newTable(m, name, of)) }
 
 func lockAt(t table) *Lock {
-	return &Lock{t, mapAt[bool, holder](t, mainPart), mapAt[bool, uint64](t, secondPart), hold}
+	return &Lock{t, mapAt[bool, holder](t, mainPart), mapAt[bool, uint64](t, secondPart), defaultLease}
 }
 
 // With returns the same lock with other options.
@@ -59,13 +59,13 @@ type lockArgument struct {
 	Holder holder
 
 	// Leaders of the releases do not know these fields. The caller's node then runs the procedure.
-	Lease time.Duration `cbor:",omitzero"` // 0: hold
+	Lease time.Duration `cbor:",omitzero"` // 0: defaultLease
 	Try   bool          `cbor:",omitzero"`
 }
 
-// lockPatience is how long a free lock waits for the node that has waited longest. That node needs a round trip to
+// lockTurnTimeout is how long a free lock waits for the node that has waited longest. That node needs a round trip to
 // the leader.
-const lockPatience = 500 * time.Millisecond
+const lockTurnTimeout = 500 * time.Millisecond
 
 var (
 	takeLock = machine.Define(builtin, "lock.take", func(tx *machine.Tx, a lockArgument) (uint64, error) {
@@ -77,7 +77,7 @@ var (
 		if a.Try && free == 0 {
 			return 0, ErrHeld
 		}
-		if !a.Try && !machine.StateTx(tx).Turn(l.held.from, free, lockPatience) {
+		if !a.Try && !machine.StateTx(tx).Turn(l.held.from, free, lockTurnTimeout) {
 			return 0, machine.NotYet
 		}
 		last, _ := l.tokens.Get(tx, false)
@@ -134,7 +134,7 @@ func (l *Lock) do(ctx context.Context, h machine.Host, name string, try bool, f 
 	ctx, done := untilClose(ctx, h)
 	defer done()
 	a := lockArgument{Lock: l.place(), Holder: holder{Name: name}, Try: try}
-	if l.lease != hold {
+	if l.lease != defaultLease {
 		a.Lease = l.lease
 	}
 	release := func(ctx context.Context, token uint64) {
@@ -154,7 +154,7 @@ func (l *Lock) do(ctx context.Context, h machine.Host, name string, try bool, f 
 	}
 	a.Holder.Token, a.Try = token, false
 	mine := lease{
-		hold:    l.lease,
+		length:  l.lease,
 		asked:   asked,
 		renew:   func(ctx context.Context) error { _, err := renewLock.Call(ctx, h, a); return err },
 		release: func(ctx context.Context) { release(ctx, token) },

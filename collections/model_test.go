@@ -115,7 +115,7 @@ type queueTest struct {
 }
 
 // TestQueueModel compares a queue with a model after random sequences of what users and workers do. Some workers are slow, and
-// some belong to programs of version 0.1.0.
+// some belong to programs of 0.1.0.
 func TestQueueModel(t *testing.T) {
 	from, n := uint64(1), uint64(300)
 	if *seed != 0 {

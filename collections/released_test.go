@@ -14,7 +14,7 @@ import (
 	"github.com/logmesh/logmesh/machine/machinetest"
 )
 
-// releasedLeader answers as a leader of version 0.1.0 does: it gives leases of 10 s, and ends jobs without a word about
+// releasedLeader answers as a leader of 0.1.0 does: it gives leases of 10 s, and ends jobs without a word about
 // their state.
 type releasedLeader struct {
 	machine.Host
@@ -42,7 +42,7 @@ func (h *releasedLeader) Call(ctx context.Context, procedure string, argument []
 	return h.Host.Call(ctx, procedure, argument)
 }
 
-// Leaders of version 0.1.0 serve queues with options.
+// Leaders of 0.1.0 serve queues with options.
 func TestReleasedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := machine.New("m")

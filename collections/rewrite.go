@@ -39,7 +39,7 @@ func (m *Map[K, V]) Rewrite(ctx context.Context, h machine.Host, name string, f 
 		if string(data) == string(before) {
 			return nil
 		}
-		if m.describe(tx) || string(before) != string(stored) { // the schema lacks the fields that only version 0.1.0 has written
+		if m.describe(tx) || string(before) != string(stored) { // the schema lacks the fields that only 0.1.0 has written
 			data = m.schema.keep(tx, key, data)
 		}
 		if len(data) > len(stored) && !state.RowFits(key, data) { // Set could not write it again
@@ -144,7 +144,7 @@ func (m *Map[K, V]) restamp(tx *state.Tx, key string, x V, data []byte) {
 func (d *rowSchema) confirm(tx *state.Tx, fields []string) (gone bool) {
 	stored, _ := tx.Schema(d.row)
 	if stored == "" {
-		return false // version 0.1.0 wrote no schemas
+		return false // 0.1.0 wrote no schemas
 	}
 	schema, err := value.ParseSchema([]byte(stored))
 	if err != nil {

@@ -251,7 +251,7 @@ func TestTrimAgain(t *testing.T) {
 	view(t, g, func(v machine.View) { o, _ := newer.Get(v, 1499); require.Equal(t, "keep", o.Note) })
 }
 
-// Programs of version 0.1.0 store no schema, so it may lack fields of the rows.
+// Programs of 0.1.0 store no schema, so it may lack fields of the rows.
 func TestFieldsThatTheSchemaLacks(t *testing.T) {
 	g, rows, _ := twoPrograms[int, order]()
 	wide := collections.NewMap[int, order2](machine.New("m"), "rows")

@@ -65,7 +65,7 @@ func (q *Queue[T]) Work(ctx context.Context, h machine.Host, f func(ctx context.
 		if err := retry(ctx, h, q.q.name, func() (err error) { next, asked, err = q.next(ctx, h); return err }); err != nil {
 			return closedError(ctx, err)
 		}
-		if cmp.Or(next.Lease, hold) != q.options.Lease {
+		if cmp.Or(next.Lease, defaultLease) != q.options.Lease {
 			asked = time.Time{} // the job is renewed at once
 		}
 		free := 0
@@ -74,12 +74,12 @@ func (q *Queue[T]) Work(ctx context.Context, h machine.Host, f func(ctx context.
 		}
 		j := Job[T]{ID: next.ID, Tries: next.Tries - free, taken: next}
 		if q.options.MaxTries > 0 && j.Tries > q.options.MaxTries {
-			finish(ctx, patience, func(ctx context.Context) { q.fail(ctx, h, next, gone) })
+			finish(ctx, releaseTimeout, func(ctx context.Context) { q.fail(ctx, h, next, gone) })
 			continue
 		}
 		if err := value.DecodeKnown(next.Value, &j.Value); err != nil {
 			logger(ctx, h).Warn("this program cannot read a job, and leaves it to others", "queue", q.q.name, "job", next.ID, "err", err)
-			finish(ctx, patience, func(ctx context.Context) {
+			finish(ctx, releaseTimeout, func(ctx context.Context) {
 				q.handBack(ctx, h, next, unread.backoff(free+1))
 			})
 			continue
@@ -107,7 +107,7 @@ func (q *Queue[T]) next(ctx context.Context, h machine.Host) (t taken, asked tim
 			err = cmp.Or(ctx.Err(), refusal)
 		}
 		return t, err
-	}, patience, func(ctx context.Context, t taken) { q.handBack(ctx, h, t, 0) })
+	}, releaseTimeout, func(ctx context.Context, t taken) { q.handBack(ctx, h, t, 0) })
 }
 
 // try runs f for a job. Then it ends the job, or returns it to the queue.
@@ -126,7 +126,7 @@ func (q *Queue[T]) try(ctx context.Context, h machine.Host, j Job[T], asked time
 
 	end := handBack
 	mine := lease{
-		hold: q.options.Lease, asked: asked,
+		length: q.options.Lease, asked: asked,
 		renew: func(ctx context.Context) error { _, err := renewJob.Call(ctx, h, a); return err },
 		release: func(ctx context.Context) {
 			ctx, cancel := context.WithTimeout(ctx, q.options.Lease)

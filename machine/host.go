@@ -177,7 +177,7 @@ func (h *host) dryRun(procedure string, argument []byte, reads *state.Reads) (tx
 	return tx, version, result, err
 }
 
-// turn lets equal calls wait in a line, so that a change does not wake all of them.
+// turn lets equal calls wait one behind the other, so that a change does not wake all of them.
 type turn struct {
 	free  chan struct{} // has a token while nobody has the turn
 	users int

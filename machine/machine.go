@@ -260,5 +260,6 @@ func (e *RejectedError) Is(target error) bool {
 	if target == ErrTooLarge && slices.ContainsFunc(e.texts, state.IsLimitText) { //nolint:errorlint // errors.Is passes the target itself
 		return true
 	}
-	return target != context.Canceled && target != context.DeadlineExceeded && slices.Contains(e.texts, target.Error()) //nolint:errorlint // they are never wrapped
+	ofContext := target == context.Canceled || target == context.DeadlineExceeded //nolint:errorlint // they are never wrapped
+	return !ofContext && slices.Contains(e.texts, target.Error())
 }

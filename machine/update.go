@@ -30,8 +30,8 @@ type update struct {
 const (
 	// An Update asks the leader to reserve its reads after this number of conflicts, if they have taken that long. One that
 	// is as fast as the others commits sooner without.
-	patience     = 2
-	patienceTime = 100 * time.Millisecond
+	reserveAfterRuns = 2
+	reserveAfterTime = 100 * time.Millisecond
 	// maxAsked is the number of further conflicts after which the leader may be of an earlier version.
 	maxAsked = 4
 	// roundTrip is the longest time that messages and syncs are expected to take between two runs of an Update.
@@ -94,7 +94,7 @@ func (u *update) commit(ctx context.Context, tx *state.Tx, version uint64, took 
 	if err := ctx.Err(); err != nil {
 		return false, u.explain(ctx, err)
 	}
-	if u.runs >= patience && u.host.Now().Sub(u.began) >= patienceTime {
+	if u.runs >= reserveAfterRuns && u.host.Now().Sub(u.began) >= reserveAfterTime {
 		if u.reserve.ID == 0 {
 			u.reserve.ID = u.host.reserves.Add(1)
 		}
