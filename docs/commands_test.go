@@ -19,7 +19,7 @@ import (
 // norun says, for each document and the beginning of a block, why the block is not run.
 var norun = map[string]map[string]string{
 	"README.md": {
-		"./testnet/quickstart.sh": "minutes; .ci/run has a small one, and go test is what runs this",
+		"go get": "it needs a published version, and minutes; .ci/run has a small quick start, and go test is what runs this",
 	},
 	"docs/dht.md": {
 		"logmesh run --data node1": "it needs a DHT: internal/ops/cli/testdata/dht.txtar has one",
