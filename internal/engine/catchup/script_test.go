@@ -119,7 +119,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) {
 func (s *script) begin(d *datadriven.TestData) {
 	cfg := Config{
 		Session: session, Target: number(d, "target", 0), From: number(d, "from", 0),
-		Window: int64(number(d, "window", 0)),
+		Window: int64(number(d, "window", testWindow)),
 		Check:  (&world{}).check,
 	}
 	if v := value(d, "patience"); v != "" {

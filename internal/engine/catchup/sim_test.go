@@ -176,12 +176,18 @@ type simLease struct {
 	ended       bool
 }
 
+// testWindow is the window of the scripts and scenarios that name none.
+const testWindow = 64 << 20
+
 func newWorld(t tester, cfg Config, seed uint64) *world {
 	w := &world{
 		t: t, rng: rand.New(rand.NewPCG(seed, 1)), peers: map[codec.PeerID]*simPeer{},
 		tree: forest{}, size: func(uint64) int { return 256 << 10 }, out: map[codec.PeerID]error{}, idleAt: -1,
 	}
 	cfg.Session, cfg.Seed = session, seed
+	if cfg.Window == 0 {
+		cfg.Window = testWindow
+	}
 	if cfg.Check == nil {
 		cfg.Check = w.check
 	}

@@ -11,8 +11,8 @@
 //
 // The synced view is the log as sealed blocks up to Head().Blocks, the block tree
 // over them, and the configuration at their end. Seal extends it with entries that
-// Raft committed here. Release extends it, in catch-up, with blocks from other
-// members. Release never changes the raft view. Raft panics if its log changes
+// Raft committed here. ReleaseBlocks extends it, in catch-up, with blocks from other
+// members. It never changes the raft view. Raft panics if its log changes
 // without its knowledge, and an acknowledged entry that is not committed could be
 // lost. So the synced view may be ahead of the raft view. Raft catches up through
 // Adopt, or through AdoptHead before it is opened. It may also seal the same
@@ -35,7 +35,7 @@
 //	                configuration if it changed (unless catch-up stored
 //	                them); its tail records go; bounds; hard state with
 //	                commit ≥ the block's end
-//	Release         blocks with all that belongs to them, head            yes
+//	ReleaseBlocks   blocks with all that belongs to them, head            yes
 //	Drop            the same goes; head                                   yes
 //	Adopt           bounds, raft-applied with its configuration, hard     yes
 //	                state; tail records go, see Adopt; log id when learned
@@ -106,6 +106,6 @@
 //
 // Writers of the raft view and writers of the synced view each have a mutex, which
 // they hold during disk operations. Reads take the present state, which is immutable,
-// and never wait for a sync. Save and Release wait for each other only inside Pebble,
+// and never wait for a sync. Save and ReleaseBlocks wait for each other only inside Pebble,
 // which joins their syncs.
 package ledger

@@ -40,7 +40,7 @@ type Options struct {
 
 	HorizonBlocks int   // how many sealed blocks Raft still sees; default 128
 	Reserve       int64 // Full reports true with fewer free bytes; default 64 MiB
-	BulkBytes     int   // a Release of at least this size is written as a separate table; default 512 KiB
+	BulkBytes     int   // ReleaseBlocks writes at least this many bytes as a separate table; default 512 KiB
 
 	// SyncTook is called with the duration of each synced write. It must not block.
 	// It may be nil.
@@ -107,7 +107,7 @@ type Ledger struct {
 
 	// raftMu serializes changes of the raft view, syncMu those of the synced view.
 	// Lock raftMu first if you need both. They are held during disk operations. Two
-	// mutexes let Save and Release write at the same time and share a sync.
+	// mutexes let Save and ReleaseBlocks write at the same time and share a sync.
 	raftMu, syncMu sync.Mutex
 	encoding       []byte // memory in which Seal encodes blocks; guarded by raftMu
 	movedAt        uint64 // sealed blocks at the last move of the horizon; guarded by raftMu
