@@ -18,7 +18,6 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/logmesh/logmesh/bench/peers/ours"
 	"github.com/logmesh/logmesh/internal/ops/bench/stage"
 )
 
@@ -65,13 +64,13 @@ func compare(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(temporary) //nolint:errcheck // a temporary file
-	program, err := ours.Build(ctx, temporary)
+	program, err := build(ctx, temporary)
 	if err != nil {
 		return err
 	}
 	var mesh, etcd, ratios []float64
 	for range *runs {
-		r, err := ours.Catchup(ctx, program, "--dir", *dir, "--entries", fmt.Sprint(w.Writes), "--keys", fmt.Sprint(w.Keys), "--size", fmt.Sprint(valueSize))
+		seconds, err := joinLogmesh(ctx, program, w, *dir)
 		if err != nil {
 			return err
 		}
@@ -79,8 +78,8 @@ func compare(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("etcd: %w", err)
 		}
-		fmt.Fprintf(os.Stderr, "logmesh %.2f s, etcd %.2f s\n", r.Seconds, took.Seconds())
-		mesh, etcd, ratios = append(mesh, r.Seconds), append(etcd, took.Seconds()), append(ratios, took.Seconds()/r.Seconds)
+		fmt.Fprintf(os.Stderr, "logmesh %.2f s, etcd %.2f s\n", seconds, took.Seconds())
+		mesh, etcd, ratios = append(mesh, seconds), append(etcd, took.Seconds()), append(ratios, took.Seconds()/seconds)
 	}
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintf(table, "%d keys, %d writes\ts\tratio\n", w.Keys, w.Writes)
