@@ -1,7 +1,8 @@
 # An image with one static binary and nothing else. From the top of the repository:
-#   docker build -f deploy/Dockerfile --build-arg VERSION=v1.2.3 -t logmesh .
+#   docker build -f deploy/Dockerfile -t logmesh .
+# --build-arg VERSION=v1.2.3 replaces the number of the sources.
 FROM golang:1.26.6-bookworm AS build
-ARG VERSION=(devel)
+ARG VERSION
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

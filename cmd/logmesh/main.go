@@ -7,7 +7,7 @@ import (
 	"github.com/logmesh/logmesh/internal/ops/cli"
 )
 
-// version is set in a release build: -ldflags '-X main.version=v1.2.3'.
+// version replaces the number of the sources: -ldflags '-X main.version=v1.2.3'.
 var version string
 
 func main() { os.Exit(cli.Main(version)) }

@@ -8,21 +8,19 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/signal"
-	"runtime"
-	"runtime/debug"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
+	"github.com/logmesh/logmesh/internal/engine/version"
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/cli/show"
 	"github.com/logmesh/logmesh/internal/ops/config"
@@ -32,13 +30,10 @@ import (
 
 //go:generate go test -run TestGenerated . -update
 
-// version is that of a release build, or empty.
-var version string
-
 // Main runs the program with the arguments and the standard streams of the process,
-// and returns the exit status. release is the version that a release build has, or empty.
+// and returns the exit status. release is the version that the builder chose, or empty.
 func Main(release string) int {
-	version = release
+	version.Stamp(release)
 	tuneMemory()
 	return start(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
 }
@@ -353,52 +348,4 @@ func handleSignals(signals <-chan os.Signal, done <-chan struct{}, stop, exit fu
 			return
 		}
 	}
-}
-
-// buildInfo has the binary's information about its build.
-type buildInfo struct {
-	Version   string `json:"version"`
-	Revision  string `json:"revision,omitempty"`
-	Committed string `json:"committed,omitempty"` // time of the commit, RFC 3339
-	Modified  bool   `json:"modified,omitempty"`  // the source had uncommitted changes
-	Go        string `json:"go"`
-	Platform  string `json:"platform"`
-}
-
-// readBuildInfo returns the version of a release build, or else that of the Go toolchain.
-func readBuildInfo() buildInfo {
-	b := buildInfo{Version: "(devel)", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return b
-	}
-	b.Version = cmp.Or(version, info.Main.Version, b.Version)
-	for _, s := range info.Settings {
-		switch s.Key {
-		case "vcs.revision":
-			b.Revision = s.Value
-		case "vcs.time":
-			b.Committed = s.Value
-		case "vcs.modified":
-			b.Modified = s.Value == "true"
-		}
-	}
-	return b
-}
-
-func (a *app) versionCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "version",
-		Short: "Print the version",
-		Args:  exactArgs(),
-		RunE: func(*cobra.Command, []string) error {
-			b := readBuildInfo()
-			if a.json {
-				return a.encode(b)
-			}
-			_, err := fmt.Fprintf(a.out, "logmesh %s %s %s\n", b.Version, b.Go, b.Platform)
-			return err
-		},
-	}
-	return a.jsonFlag(cmd, "print JSON")
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/internal/engine/version"
 	"github.com/logmesh/logmesh/internal/testing/longtest"
 	"github.com/logmesh/logmesh/testnet/internet"
 	"github.com/logmesh/logmesh/testnet/network"
@@ -103,6 +104,9 @@ func (g *nodes) operate(now string, releases ...string) {
 			}
 			require.Equal(g.t, "2", strings.TrimSpace(g.ask(program, n, "kv", "get", key)))
 			g.ask(program, n, "kv", "del", key)
+			if slices.ContainsFunc(g.all, func(other *node) bool { return other != n && other.Program == now }) {
+				require.Contains(g.t, g.ask(program, n, "peers", "--json"), `"logmesh/`+version.Number+`"`, "each version reads the number")
+			}
 			g.ask(program, n, "members", "transfer", n.Ready().ID)
 			require.Equal(g.t, "leader", strings.TrimSpace(g.ask(program, n, "status", "--format", "{{.Role}}")))
 		}
