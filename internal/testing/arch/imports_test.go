@@ -22,6 +22,7 @@ var layers = []layer{
 	{"internal/engine/text", nil},
 	{"internal/engine/errno", nil},
 	{"internal/engine/version", nil},
+	{"deploy/release", []string{"internal/engine/version"}},
 	{"internal/ops/secret", []string{"internal/engine/database", "internal/ops/shell", "internal/engine/text"}},
 	{"internal/engine/database", []string{"internal/engine/errno"}},
 	{"internal/engine/datadir", []string{"internal/engine/database", "internal/engine/errno"}},
