@@ -83,7 +83,8 @@ func (m *member) start(t testing.TB, n *p2ptest.Network, peers []*member) {
 	var err error
 	m.node, err = logmesh.Open(ctx, logmesh.Config{Peers: boot, Logger: logger})
 	require.NoError(t, err)
-	m.group, err = m.node.Join(ctx, logmesh.GroupConfig{Key: groupKey, Role: m.role}, kv.Machine)
+	// A member that keeps the whole log also fetches it, although the state is smaller.
+	m.group, err = m.node.Join(ctx, logmesh.GroupConfig{Key: groupKey, Role: m.role, KeepLog: logmesh.KeepAll}, kv.Machine)
 	require.NoError(t, err)
 }
 

@@ -81,8 +81,8 @@ func play(t *testing.T, s scenario) (o outcome) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		w.t = t
+		defer w.stop() // also after a failure: goroutines that stay in a bubble end all tests
 		o = w.run(s)
-		w.stop()
 	})
 	return o
 }
