@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -21,6 +22,17 @@ func TestReadme(t *testing.T) {
 	info, err := os.Stat(filepath.Join(repository, "testnet/quickstart.sh"))
 	require.NoError(t, err)
 	require.NotZero(t, info.Mode()&0o100, "it can be executed")
+}
+
+// TestReadmeFigures checks that each headline figure is among the results with which performance.md begins.
+func TestReadmeFigures(t *testing.T) {
+	_, speed, _ := strings.Cut(read(t, "README.md"), "\n## Speed\n")
+	speed, _, _ = strings.Cut(speed, "\n## ")
+	results, _, _ := strings.Cut(read(t, "docs/performance.md"), "\n## ")
+	number := regexp.MustCompile(`\d+([.,]\d+)*`)
+	figures := number.FindAllString(speed, -1)
+	require.NotEmpty(t, figures)
+	require.Subset(t, number.FindAllString(results, -1), figures)
 }
 
 // TestReadmeLibrary compiles the Go code of README.md against the module. An

@@ -54,11 +54,11 @@ type Machine struct {
 	procedures map[string]state.Procedure
 	types      map[string][2]reflect.Type // of the procedures' arguments and results
 
-	indexes
+	indexes //nolint:unused // package state uses it through an interface
 }
 
 // indexes lets state.AddIndex reach a Machine without an exported name in this package.
-type indexes = state.Indexes
+type indexes = state.Indexes //nolint:unused // Machine embeds it
 
 // New returns a machine. The name is part of the key of every row, so it must not change.
 // A group cannot run two machines with the same name.
