@@ -69,7 +69,7 @@ linters:
     presets:
       - std-error-handling # Close, Flush, Print and the like
     rules:
-      - { linters: [lll], path: ^actors/|sim/bites_test\.go } # until the actors are split
+      - { linters: [lll], path: sim/bites_test\.go } # its lines quote the program
       - linters: [revive] # "ErrX: what happened" is a good comment, too
         text: should be of the form
       - linters: [staticcheck] # names that are marked for users, and that this module needs

@@ -27,7 +27,7 @@ func (n network) Configured() (out []actors.ConfiguredPeer) {
 }
 
 type handler struct {
-	*actors.Group
+	*actors.Handler
 	owner   *Group
 	founded chan codec.LogID // a peer's log, if one has it while this node waits before it founds the group
 }
@@ -43,7 +43,7 @@ func (h *handler) Bonded(peer codec.PeerID, log codec.LogID, bootstrap bool) {
 		return
 	}
 	known := !h.owner.member.Ledger.LogID().IsZero()
-	h.Group.Bonded(peer, log, bootstrap)
+	h.Handler.Bonded(peer, log, bootstrap)
 	if !known && !h.owner.member.Ledger.LogID().IsZero() {
 		go h.owner.rebond()
 	}
@@ -51,19 +51,19 @@ func (h *handler) Bonded(peer codec.PeerID, log codec.LogID, bootstrap bool) {
 
 func (h *handler) Unbonded(peer codec.PeerID) {
 	h.owner.events.add(Event{Type: status.EventPeerLost, Peer: peer, Text: peer.Short() + " is not connected any more"})
-	h.Group.Unbonded(peer)
+	h.Handler.Unbonded(peer)
 	h.owner.wakeMonitor()
 }
 
 func (h *handler) Refused(peer codec.PeerID, err error) {
-	h.Group.Refused(peer, err)
+	h.Handler.Refused(peer, err)
 	if duplicate, ok := errors.AsType[*p2p.DuplicateError](err); ok && duplicate.Proved {
 		h.Duplicate(duplicate)
 	}
 	h.owner.wakeMonitor()
 }
 
-func (h *handler) ServeSync(from codec.PeerID, s p2p.Stream) { h.Group.ServeSync(from, s) }
+func (h *handler) ServeSync(from codec.PeerID, s p2p.Stream) { h.Handler.ServeSync(from, s) }
 
 var (
 	_ actors.Network = network{}

@@ -8,7 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/logmesh/logmesh/actors"
+	"github.com/logmesh/logmesh/actors/coordinator"
+	"github.com/logmesh/logmesh/actors/raft"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/status"
@@ -100,24 +101,24 @@ func (g *Group) Events(ctx context.Context, after uint64) iter.Seq[Event] {
 }
 
 // recordEvents turns news of the actors into events. The actors call it, so it returns at once.
-func (g *Group) recordEvents(n actors.News) {
+func (g *Group) recordEvents(n any) {
 	switch n := n.(type) {
-	case actors.LeaderIs:
+	case raft.LeaderIs:
 		g.events.add(leaderEvent(n))
-	case actors.MembersAre:
+	case raft.MembersAre:
 		for _, e := range memberEvents(n.Before, n.Now) {
 			g.events.add(e)
 		}
-	case actors.SyncBegan:
+	case coordinator.SyncBegan:
 		g.events.add(Event{
 			Type: status.EventSyncStarted, Session: n.Session,
 			Text: fmt.Sprintf("catch-up from block %d to %d: %s", n.From, n.To, n.Why),
 		})
-	case actors.SyncMoved:
+	case coordinator.SyncMoved:
 		g.events.add(Event{Type: status.EventSyncProgress, Session: n.Status.Session, Text: progress(n.Status)})
-	case actors.SyncEnded:
+	case coordinator.SyncEnded:
 		g.events.add(endEvent(n))
-	case actors.PeerDropped:
+	case coordinator.PeerDropped:
 		g.events.add(Event{
 			Type: status.EventPeerDropped, Session: n.Session, Peer: n.Peer,
 			Text: fmt.Sprintf("%s is out of the catch-up: %v", n.Peer.Short(), n.Err),
@@ -126,7 +127,7 @@ func (g *Group) recordEvents(n actors.News) {
 	g.wakeMonitor()
 }
 
-func leaderEvent(n actors.LeaderIs) Event {
+func leaderEvent(n raft.LeaderIs) Event {
 	e := Event{Type: status.EventLeader, Peer: n.Peer, Term: n.Term, Text: "no leader is known"}
 	if n.Peer != "" {
 		e.Text = fmt.Sprintf("%s leads in term %d", n.Peer.Short(), n.Term)
@@ -167,7 +168,7 @@ func progress(s *SyncStatus) string {
 	return text
 }
 
-func endEvent(n actors.SyncEnded) Event {
+func endEvent(n coordinator.SyncEnded) Event {
 	s := n.Status
 	if n.Err != nil {
 		return Event{Type: status.EventSyncFailed, Session: s.Session, Text: fmt.Sprintf("catch-up failed after %d of %d blocks: %v", s.Done, s.Needed, n.Err)}

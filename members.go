@@ -225,7 +225,7 @@ func (g *Group) mayReturn(ctx context.Context, id codec.RaftID, left bool) (bool
 	// The handler of a group that is not started drops all messages.
 	idle := actors.New(actors.Config{Self: g.node.id, Group: g.id, Ledger: g.member.Ledger, Logger: g.node.log.With("group", g.cfg.Name)})
 	defer idle.Close()
-	net, err := g.openNet(&handler{Group: idle, owner: g}, nil)
+	net, err := g.openNet(idle, nil, nil)
 	if err != nil {
 		return false, err
 	}

@@ -3,6 +3,8 @@ package actors
 import (
 	"context"
 	"crypto/ed25519"
+	"errors"
+	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -10,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/actors/internal/actor"
+	"github.com/logmesh/logmesh/actors/internal/actortest"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/access"
 	"github.com/logmesh/logmesh/internal/engine/state"
@@ -57,6 +61,13 @@ func TestMessagesNeedTheirRights(t *testing.T) {
 		x, reader, writer := restricted(t)
 		leader := x.leader()
 		peers := map[codec.Right]codec.PeerID{0: "stranger", codec.RightRead: reader.id, codec.RightWrite: writer.id}
+		needs := map[codec.FrameType]codec.Right{}
+		for kind := range codec.FrameType(math.MaxUint8) {
+			if denied, ok := errors.AsType[*DeniedError](leader.denied("stranger", kind)); ok {
+				needs[kind] = denied.Need
+			}
+		}
+		require.Len(t, needs, 11)
 		tried := map[codec.FrameType]bool{}
 		before, config := leader.Status(), leader.view().Config
 		for _, q := range questions(x) {
@@ -77,7 +88,7 @@ func TestMessagesNeedTheirRights(t *testing.T) {
 
 		// Nobody else can catch up.
 		for peer, served := range map[codec.PeerID]bool{"stranger": false, reader.id: true} {
-			ours, theirs := streamPair(1 << 20)
+			ours, theirs := actortest.StreamPair(1 << 20)
 			ended := make(chan struct{})
 			go func() { leader.ServeSync(peer, theirs); close(ended) }()
 			_, _, err := codec.ReadFrame(ours, nil, codec.TypeAvailabilityReply)
@@ -94,7 +105,7 @@ func TestMessagesNeedTheirRights(t *testing.T) {
 		}
 
 		// Members themselves say which right is missing, without a request.
-		_, err := reader.Begin(echo("x"))
+		_, err := reader.Begin(actortest.Echo("x"))
 		require.Equal(t, &DeniedError{Peer: reader.id, Has: codec.RightRead, Need: codec.RightWrite}, err)
 		writer.execute(t, "x")
 	})
@@ -108,7 +119,7 @@ func TestInvitedNodeJoins(t *testing.T) {
 		public, private, err := ed25519.GenerateKey(strings.NewReader(strings.Repeat("seed", 8)))
 		require.NoError(t, err)
 		const guest = codec.PeerID("guest")
-		present := &codec.Present{Invitation: "web", Signature: ed25519.Sign(private, codec.InvitationText(testGroup, "web", guest))}
+		present := &codec.Present{Invitation: "web", Signature: ed25519.Sign(private, codec.InvitationText(actortest.Group, "web", guest))}
 		join := &codec.Join{RaftID: 77, Role: codec.RoleStandby}
 		require.Equal(t, codec.CallRefused, leader.Called(t.Context(), guest, present).Status, "there is no such invitation")
 		require.Equal(t, codec.CallRefused, leader.Called(t.Context(), guest, join).Status)
@@ -124,7 +135,7 @@ func TestInvitedNodeJoins(t *testing.T) {
 		require.Equal(t, codec.Grant{Right: codec.RightWrite, Invitation: "web"}, m.Grant)
 		require.Equal(t, codec.RightWrite, leader.RightOf(guest))
 
-		other := &codec.Present{Invitation: "web", Signature: ed25519.Sign(private, codec.InvitationText(testGroup, "web", "other"))}
+		other := &codec.Present{Invitation: "web", Signature: ed25519.Sign(private, codec.InvitationText(actortest.Group, "web", "other"))}
 		for _, q := range []codec.Message{other, &codec.Join{RaftID: 78, Role: codec.RoleObserver}} {
 			a := leader.Called(t.Context(), "other", q)
 			require.Equal(t, codec.CallRefused, a.Status)
@@ -173,7 +184,10 @@ func (p *forgetfulPort) Call(_ codec.PeerID, m codec.Message, _ time.Duration, d
 func TestInvitationIsPresentedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		peer := &forgetfulPort{}
-		p := &invited{Port: peer, sched: newGoroutines(t.Context().Done()), known: map[codec.PeerID]time.Time{}, member: func() bool { return false }, refused: func(string) {}}
+		p := &invited{
+			Port: peer, sched: actor.Goroutines(t.Context().Done()), known: map[codec.PeerID]time.Time{},
+			member: func() bool { return false }, refused: func(string) {},
+		}
 		join := func() (status codec.CallStatus) {
 			p.Call("leader", &codec.Join{}, time.Second, func(a codec.Answer, _ error) { status = a.Status })
 			return status
@@ -240,7 +254,7 @@ func TestReturnOnce(t *testing.T) {
 		join = &codec.Join{RaftID: 79, Role: codec.RoleObserver}
 		x.until("it joins again", func() bool { return leader.Called(t.Context(), gone, join).Status == codec.CallOK })
 		time.Sleep(11 * time.Minute)
-		require.NotEmpty(t, leader.guests.entry(gone).refusal, "it has returned once")
+		require.NotEmpty(t, leader.invitees.Refusal(time.Now(), gone), "it has returned once")
 	})
 }
 
@@ -268,7 +282,7 @@ func TestInvitationReplacesReturn(t *testing.T) {
 	})
 }
 
-// What an open group knows about guests does not count when it is restricted.
+// An open group takes no rows that would admit nodes once it is restricted.
 func TestOpenGroupAdmitsNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newMesh(t, 0)
@@ -281,11 +295,6 @@ func TestOpenGroupAdmitsNobody(t *testing.T) {
 		r := <-member.run(t.Context(), func() (*Call, error) { return member.Begin(request) })
 		require.NoError(t, r.err)
 		require.Equal(t, state.ResultRejected, r.Result)
-
-		for _, m := range x.members { // older leaders let everybody write such rows
-			m.replay.execution.executor.Operator = nil
-		}
-		commit(t, member, let)
 		member.change(t, &codec.Restrict{})
 		a := x.leader().Called(t.Context(), "thief", &codec.Join{RaftID: 77, Role: codec.RoleObserver})
 		require.Equal(t, codec.CallRefused, a.Status, "%s", a.Reason)

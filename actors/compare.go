@@ -8,6 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/logmesh/logmesh/actors/coordinator"
+	"github.com/logmesh/logmesh/actors/internal/actor"
+	"github.com/logmesh/logmesh/actors/internal/stream"
+	"github.com/logmesh/logmesh/actors/provider"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/status"
@@ -24,34 +28,19 @@ const (
 // ErrAlone says that there is no other member to compare with.
 var ErrAlone = errors.New("no other member is connected")
 
-// holder has a checkpoint: this node or a peer.
-type holder interface {
+// pageSource has a checkpoint: this node or a peer.
+type pageSource interface {
 	offer(ctx context.Context, mark codec.Index) (codec.AvailabilityReply, error)
 	leaves(ctx context.Context, of codec.Checkpoint, from, to uint64) ([]codec.Hash, error)
 	page(ctx context.Context, of codec.Checkpoint, number uint64) ([]byte, error)
 }
 
-// Compare compares the states of all connected members at one index. For each member that differs from most
-// others, it finds the first row that differs. Difference.Row is set, Table and Key are not. The error is
-// ErrAlone if there is nobody else, and that of ctx if the members did not get to one index in time.
-func (g *Group) Compare(ctx context.Context) (out status.Comparison, err error) {
-	for range compareTries {
-		if out, err = g.compare(ctx); err == nil || errors.Is(err, ErrAlone) || errors.Is(err, ErrClosed) || ctx.Err() != nil {
-			break
-		}
-		select { // a peer keeps one stream of this node, and a catch-up may have opened another one
-		case <-ctx.Done():
-		case <-time.After(compareRetry):
-		}
-	}
-	return out, err
-}
-
-func (g *Group) compare(ctx context.Context) (out status.Comparison, err error) {
+// compare is one attempt of Group.Compare.
+func compare(ctx context.Context, g *Group) (out status.Comparison, err error) {
 	if !g.running() {
 		return out, ErrClosed
 	}
-	all := map[codec.PeerID]holder{g.cfg.Self: ownPages{g}}
+	all := map[codec.PeerID]pageSource{g.cfg.Self: ownPages{g}}
 	var conns []Conn
 	defer func() {
 		for _, c := range conns {
@@ -62,7 +51,7 @@ func (g *Group) compare(ctx context.Context) (out status.Comparison, err error) 
 		if m.Peer == g.cfg.Self {
 			continue
 		}
-		if r, err := g.ask(ctx, m.Peer); err == nil {
+		if r, err := openPeerPages(ctx, g, m.Peer); err == nil {
 			conns = append(conns, r.conn)
 			all[m.Peer] = r
 		} else {
@@ -72,7 +61,7 @@ func (g *Group) compare(ctx context.Context) (out status.Comparison, err error) 
 	if len(all) < 2 {
 		return out, ErrAlone
 	}
-	found, err := g.common(ctx, all)
+	found, err := commonCheckpoints(ctx, all)
 	if err != nil {
 		return out, err
 	}
@@ -109,8 +98,8 @@ func mostCommon(found map[codec.PeerID]codec.Checkpoint) (best codec.PeerID, mos
 	return best, most
 }
 
-// common waits until all have a checkpoint at one index, which is not older than the call.
-func (g *Group) common(ctx context.Context, all map[codec.PeerID]holder) (map[codec.PeerID]codec.Checkpoint, error) {
+// commonCheckpoints waits until all have a checkpoint at one index, which is not older than the call.
+func commonCheckpoints(ctx context.Context, all map[codec.PeerID]pageSource) (map[codec.PeerID]codec.Checkpoint, error) {
 	var mark, seen codec.Index
 	var seenAt time.Time
 	for {
@@ -134,7 +123,7 @@ func (g *Group) common(ctx context.Context, all map[codec.PeerID]holder) (map[co
 		if !possible || newest < mark && now.Sub(seenAt) > 2*compareAhead { // the group writes less than before
 			ahead := codec.Index(0)
 			if !seenAt.IsZero() {
-				ahead = growth(seen, newest, now.Sub(seenAt), compareAhead)
+				ahead = coordinator.Growth(seen, newest, now.Sub(seenAt), compareAhead)
 			}
 			mark, seen, seenAt = newest+ahead, newest, now
 		}
@@ -147,7 +136,7 @@ func (g *Group) common(ctx context.Context, all map[codec.PeerID]holder) (map[co
 }
 
 // firstDifference returns the first key whose rows differ.
-func firstDifference(ctx context.Context, a, b holder, ofA, ofB codec.Checkpoint) (key string, err error) {
+func firstDifference(ctx context.Context, a, b pageSource, ofA, ofB codec.Checkpoint) (key string, err error) {
 	pages := min(ofA.Pages, ofB.Pages)
 	number := pages
 	for from := uint64(0); from < pages && number == pages; from += leafChunk {
@@ -169,7 +158,7 @@ func firstDifference(ctx context.Context, a, b holder, ofA, ofB codec.Checkpoint
 	}
 	var rows [2][]pageRow
 	for i, side := range []struct {
-		holder
+		pageSource
 		of codec.Checkpoint
 	}{{a, ofA}, {b, ofB}} {
 		if number >= side.of.Pages {
@@ -205,27 +194,18 @@ type pageRow struct{ key, value string }
 type ownPages struct{ g *Group }
 
 func (o ownPages) offer(_ context.Context, mark codec.Index) (codec.AvailabilityReply, error) {
-	return o.g.offer(codec.AvailabilityRequest{Mark: mark}), nil
+	return o.g.handler.offer(codec.AvailabilityRequest{Mark: mark}), nil
 }
 
 func (o ownPages) leaves(ctx context.Context, of codec.Checkpoint, from, to uint64) ([]codec.Hash, error) {
-	return ofProvider(ctx, o.g, of, func(c *state.Checkpoint) ([]codec.Hash, error) { return c.Leaves(from, to) })
+	return awaitResult(ctx, o.g, func(done func([]codec.Hash, error)) {
+		o.g.send(&o.g.provider.Address, provider.ReadLeaves{Of: of, From: from, To: to, Done: done})
+	})
 }
 
 func (o ownPages) page(ctx context.Context, of codec.Checkpoint, number uint64) ([]byte, error) {
-	return ofProvider(ctx, o.g, of, func(c *state.Checkpoint) ([]byte, error) { return c.Encoded(number, new([]byte)) })
-}
-
-// ofProvider reads the provider's checkpoint.
-func ofProvider[T any](ctx context.Context, g *Group, of codec.Checkpoint, read func(*state.Checkpoint) (T, error)) (T, error) {
-	return awaitResult(ctx, g, func(done func(T, error)) {
-		g.send(&g.provider.env, run(func() {
-			if c := g.provider.use(of.Index); c != nil && c.Checkpoint == of {
-				done(read(c))
-			} else {
-				done(*new(T), codec.ErrUnavailable)
-			}
-		}))
+	return awaitResult(ctx, o.g, func(done func([]byte, error)) {
+		o.g.send(&o.g.provider.Address, provider.ReadPage{Of: of, Number: number, Done: done})
 	})
 }
 
@@ -238,14 +218,14 @@ type peerPages struct {
 	number uint64 // of the last question or lease
 }
 
-// ask opens a sync stream to a peer.
-func (g *Group) ask(ctx context.Context, peer codec.PeerID) (*peerPages, error) {
-	conn, err := awaitResult(ctx, g, func(done func(Conn, error)) { g.network.OpenSync(peer, openTimeout, done) })
+// openPeerPages opens a sync stream to a peer.
+func openPeerPages(ctx context.Context, g *Group, peer codec.PeerID) (*peerPages, error) {
+	conn, err := awaitResult(ctx, g, func(done func(Conn, error)) { g.network.OpenSync(peer, actor.RequestTimeout, done) })
 	if err != nil {
 		return nil, err
 	}
-	p := &peerPages{g: g, conn: conn, frames: make(chan Frame, connTokens), ended: make(chan error, 1)}
-	p.conn.Start(0, fetcherFrames, func(f Frame) { p.frames <- f }, func(err error) { p.ended <- err })
+	p := &peerPages{g: g, conn: conn, frames: make(chan Frame, stream.MaxUnhandled), ended: make(chan error, 1)}
+	p.conn.Start(0, stream.FetchFrames, func(f Frame) { p.frames <- f }, func(err error) { p.ended <- err })
 	return p, nil
 }
 

@@ -12,6 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/actors/internal/actortest"
+	"github.com/logmesh/logmesh/actors/replay"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
@@ -29,7 +31,7 @@ func (x *mesh) free(percent uint64, members ...*meshMember) {
 // write tries a command for at most a minute.
 func (m *meshMember) write(t *testing.T, command string) tried {
 	t.Helper()
-	return <-m.run(t.Context(), func() (*Call, error) { return m.Begin(echo(command)) })
+	return <-m.run(t.Context(), func() (*Call, error) { return m.Begin(actortest.Echo(command)) })
 }
 
 // Members hold the same log, so their disks fill together. No voter can take over, so
@@ -128,7 +130,7 @@ func TestFullDisksTakeDeletes(t *testing.T) {
 					time.Sleep(3 * time.Second) // in a bubble
 					var writes []<-chan tried
 					for range 200 { // the first is due again before the last was refused
-						writes = append(writes, m.run(t.Context(), func() (*Call, error) { return m.Begin(echo("more")) }))
+						writes = append(writes, m.run(t.Context(), func() (*Call, error) { return m.Begin(actortest.Echo("more")) }))
 					}
 					synctest.Wait()
 					last := l.Status().Last
@@ -152,7 +154,7 @@ func TestFullDisksTakeDeletes(t *testing.T) {
 	}
 }
 
-// A write is in the leader's log, and the followers' disks are spent. It does not keep a delete from being committed.
+// A write is in the leader's log, and the followers' disks are exhausted. It does not keep a delete from being committed.
 func TestDeleteBehindAWriteThatFoundNoRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newMesh(t, 0)
@@ -161,7 +163,7 @@ func TestDeleteBehindAWriteThatFoundNoRoom(t *testing.T) {
 		x.free(40, x.others(l)...)
 		time.Sleep(2 * time.Second) // in a bubble
 		last := l.Status().Last
-		first := l.run(t.Context(), func() (*Call, error) { return l.Begin(echo("it is in the log")) })
+		first := l.run(t.Context(), func() (*Call, error) { return l.Begin(actortest.Echo("it is in the log")) })
 		time.Sleep(500 * time.Millisecond) // in a bubble
 		require.Equal(t, last, l.Status().Committed)
 		time.Sleep(5 * time.Second) // in a bubble
@@ -179,7 +181,7 @@ func TestLeaderAsksAsTheLogGrows(t *testing.T) {
 		l := x.leader()
 		x.free(90, x.others(l)...)
 		block := strings.Repeat("x", 128<<10) // with the answer
-		for range 10 * askDisksAfter {
+		for range 160 {                       // the leader asks after 16 blocks
 			if r := l.write(t, block); r.Err != nil {
 				require.ErrorAs(t, r.Err, new(*DiskFullError))
 				return
@@ -201,7 +203,7 @@ func TestFullDiskShortensTheLog(t *testing.T) {
 		require.Zero(t, x.Status().Begin)
 		x.disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: ledger.DefaultReserve - 1})
 		time.Sleep(10 * time.Second) // in a bubble
-		require.InDelta(t, fullLog, x.Status().LogBytes, 1<<20)
+		require.InDelta(t, 16<<20, x.Status().LogBytes, 1<<20)
 	})
 }
 
@@ -213,10 +215,10 @@ type loneOnDisk struct {
 func newLoneOnDisk(t *testing.T) loneOnDisk {
 	t.Helper()
 	disk := vfs.NewMem()
-	l, err := ledger.Open(ledger.Options{FS: disk, Dir: "/d", Group: testGroup, Peer: self, Fold: consensus.Fold})
+	l, err := ledger.Open(ledger.Options{FS: disk, Dir: "/d", Group: actortest.Group, Peer: actortest.Self, Fold: consensus.Fold})
 	require.NoError(t, err)
-	require.NoError(t, groupdir.Found(l, self, nil, 1, [codec.FoundingNonce]byte{1}))
-	return loneOnDisk{newLoneOn(t, l, &fakeNetwork{}), disk}
+	require.NoError(t, groupdir.Found(l, actortest.Self, nil, 1, [codec.FoundingNonce]byte{1}))
+	return loneOnDisk{newLoneOn(t, l, &actortest.Network{}), disk}
 }
 
 // A checkpoint that nobody reads, and the copy of an earlier run, do not hold the space of a full disk.
@@ -227,13 +229,13 @@ func TestFullDiskDropsCheckpoints(t *testing.T) {
 			at := x.execute("row").Index
 			synctest.Wait()
 			if made {
-				x.replay.send(markWanted{at})
+				x.replay.Send(replay.MarkWanted{At: at})
 			} else {
 				_, err := x.state.Keep()
 				require.NoError(t, err)
 			}
 			hasCopy := func() bool {
-				time.Sleep(2 * spareRest) // in a bubble
+				time.Sleep(20 * time.Second) // in a bubble
 				synctest.Wait()
 				rows, _, err := x.state.Kept()
 				require.NoError(t, err)
@@ -270,23 +272,5 @@ func TestAllDisksSlow(t *testing.T) {
 		}
 		slow.Wait()
 		require.LessOrEqual(t, x.leader().Status().Term, term+3)
-	})
-}
-
-// A catch-up waits while the disk has no room, and then continues by itself.
-func TestCatchUpOnFullDisk(t *testing.T) {
-	log := newLog(t, 200, 1000, "a")
-	synctest.Test(t, func(t *testing.T) {
-		fs := vfs.NewMem()
-		l, err := ledger.Open(ledger.Options{FS: fs, Dir: "/d", Group: testGroup, Peer: self, Fold: consensus.Fold, Logger: discard()})
-		require.NoError(t, err)
-		fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1})
-		x := newSyncerOn(t, l, members(log, 3, 200)...)
-		x.want(syncWanted{why: "test"})
-		answered, _ := x.done(2 * time.Minute)
-		require.False(t, answered)
-		require.Zero(t, l.Head().Blocks)
-		fs.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1 << 30})
-		x.requireDone(time.Minute, log, 200)
 	})
 }

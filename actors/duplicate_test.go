@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/actors/internal/actortest"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/ledger"
 )
@@ -46,13 +47,19 @@ func TestDuplicateStops(t *testing.T) {
 // because the other process may take some.
 func TestDuplicateOfTheOnlyVoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newLone(t, true, &fakeNetwork{})
+		x := newLone(t, true, &actortest.Network{})
 		x.execute("before")
 		x.Duplicate(errors.New("twice"))
 		time.Sleep(time.Second) // in a bubble
 		command := codec.AppendCommand(nil, codec.Command{Payload: make([]byte, codec.OpenNonce)})
-		require.Equal(t, codec.CallNotLeader, x.Called(x.context(), self, &codec.Propose{Commands: [][]byte{command}}).Status)
+		require.Equal(t, codec.CallNotLeader, x.Called(x.context(), actortest.Self, &codec.Propose{Commands: [][]byte{command}}).Status)
 		time.Sleep(proofTime) // in a bubble
 		x.execute("after")
 	})
 }
+
+// As in package raft.
+const (
+	duplicateTime = 5 * time.Second
+	proofTime     = 8 * time.Second
+)

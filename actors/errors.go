@@ -4,7 +4,10 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/logmesh/logmesh/actors/coordinator"
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/clientsession"
+	"github.com/logmesh/logmesh/internal/engine/membership"
 	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
@@ -19,7 +22,7 @@ var (
 	ErrRemoved = errors.New("this node was removed from the group")
 	// ErrSessionExpired: the group forgot the client session of a command, so it is
 	// unknown whether the command was applied.
-	ErrSessionExpired = errors.New("session expired")
+	ErrSessionExpired = clientsession.ErrExpired
 )
 
 // UnknownOutcomeError says that the answer did not arrive in time. The command or
@@ -81,35 +84,28 @@ func SetAside(dir string, whole bool) string {
 
 // RootError says that this node's log differs from the one that the voters agree on.
 // The blocks of the session were removed.
-type RootError struct {
-	Blocks       uint64 // the size at which the roots were compared
-	Ours, Theirs codec.Hash
-	Peer         codec.PeerID // the voter that was asked for more roots; empty: none was connected
-	First        uint64       // the first block that differs, if Found
-	Found        bool
-}
+type RootError coordinator.Divergence
 
 func (e *RootError) Error() string {
 	where := ""
 	if e.Found {
 		where = fmt.Sprintf("; the first block that differs is %d", e.First)
 	}
-	return fmt.Sprintf("the log diverges: over %d blocks our root is %v, that of the voters is %v%s; the blocks of this catch-up were taken back", e.Blocks, e.Ours, e.Theirs, where)
+	return fmt.Sprintf("the log diverges: over %d blocks our root is %v, that of the voters is %v%s; the blocks of this catch-up were taken back",
+		e.Blocks, e.Ours, e.Theirs, where)
 }
 
-// AgreementError says that a majority of the voters did not agree on a root in time, so
-// no block could be verified.
-type AgreementError struct {
-	Voters []codec.PeerID // the voters; empty: no trusted peer named them
-	Silent []codec.PeerID // the voters without an answer
-}
+// DiskFullError says that the group takes no writes, because the disk of the leader or
+// the disks of too many voters are full. Reads and deletes continue. Writes continue as soon as
+// there is room.
+type DiskFullError struct{ Reason string } // names the voters
 
-func (e *AgreementError) Error() string {
-	switch {
-	case len(e.Voters) == 0:
-		return "none of the peers that this node was told to join says who the voters are"
-	case len(e.Silent) == 0:
-		return fmt.Sprintf("no majority of the voters %v states the same root", e.Voters)
-	}
-	return fmt.Sprintf("a majority of the voters has to state the log's root; not heard: %v", e.Silent)
-}
+func (e *DiskFullError) Error() string { return "the group takes no writes: " + e.Reason }
+
+// Is tells the workers of a queue to go on.
+func (e *DiskFullError) Is(target error) bool { return target == state.ErrTemporary } //nolint:errorlint // it is never wrapped
+
+// DeniedError says that a node lacks the right for something. Nothing was changed.
+type DeniedError membership.Denial
+
+func (e *DeniedError) Error() string { return (*membership.Denial)(e).Reason() }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/logmesh/logmesh/actors/internal/actortest"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
@@ -38,12 +39,12 @@ type follower struct {
 func follow(t *testing.T) *follower {
 	t.Helper()
 	l, err := ledger.Open(ledger.Options{
-		Memory: true, Group: testGroup, Peer: self, Salt: [16]byte{1}, Fold: consensus.Fold, Logger: discard(), HorizonBlocks: 1,
+		Memory: true, Group: actortest.Group, Peer: actortest.Self, Salt: [16]byte{1}, Fold: consensus.Fold, Logger: actortest.Discard(), HorizonBlocks: 1,
 	})
 	require.NoError(t, err)
-	require.NoError(t, groupdir.Found(l, self, nil, 1, [codec.FoundingNonce]byte{1}))
+	require.NoError(t, groupdir.Found(l, actortest.Self, nil, 1, [codec.FoundingNonce]byte{1}))
 	f := &follower{}
-	net := &fakeNetwork{send: f.send}
+	net := &actortest.Network{OnSendRaft: f.send}
 	f.leader = newLoneOn(t, l, net)
 	f.write(4)
 	require.Greater(t, l.FirstIndex(), codec.Index(1), "the horizon has moved")
@@ -227,6 +228,7 @@ func TestOnlyVotersTellTheTime(t *testing.T) {
 		cfg, net := f.leader.cfg, f.leader.net
 		f.leader.Close()
 		again := &lone{Group: New(cfg), t: t, net: net, state: f.leader.state}
+		again.Handler = again.Group.Handler()
 		again.Start(net)
 		defer again.Close()
 		for again.view() == nil || again.view().Leader == "" {

@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/actors/internal/actortest"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
@@ -19,16 +20,16 @@ import (
 func TestFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
-		l, err := ledger.Open(ledger.Options{FS: fs, Dir: "/d", Group: testGroup, Peer: self, Fold: consensus.Fold, Logger: discard()})
+		l, err := ledger.Open(ledger.Options{FS: fs, Dir: "/d", Group: actortest.Group, Peer: actortest.Self, Fold: consensus.Fold, Logger: actortest.Discard()})
 		require.NoError(t, err)
-		require.NoError(t, groupdir.Found(l, self, nil, 1, [codec.FoundingNonce]byte{1}))
-		x := newLoneOn(t, l, &fakeNetwork{})
-		x.execute("before")
+		require.NoError(t, groupdir.Found(l, actortest.Self, nil, 1, [codec.FoundingNonce]byte{1}))
+		x := newLoneOn(t, l, &actortest.Network{})
+		session := x.execute("before").Session
 		seq := uint64(1)
 		propose := func() codec.CallStatus {
 			seq++
-			command := codec.AppendCommand(nil, codec.Command{Session: codec.SessionID(x.client.session.Load()), Seq: seq, Low: 1, Payload: echo("more")})
-			return x.Called(x.context(), self, &codec.Propose{Commands: [][]byte{command}}).Status
+			command := codec.AppendCommand(nil, codec.Command{Session: session, Seq: seq, Low: 1, Payload: actortest.Echo("more")})
+			return x.Called(x.context(), actortest.Self, &codec.Propose{Commands: [][]byte{command}}).Status
 		}
 		require.Equal(t, codec.CallOK, propose())
 

@@ -3,87 +3,125 @@ package actors
 import (
 	"context"
 	"errors"
+	"sync"
+	"time"
 
+	"github.com/logmesh/logmesh/actors/fetch"
+	"github.com/logmesh/logmesh/actors/internal/actor"
+	"github.com/logmesh/logmesh/actors/internal/stream"
+	"github.com/logmesh/logmesh/actors/provider"
+	"github.com/logmesh/logmesh/actors/raft"
+	"github.com/logmesh/logmesh/actors/replay"
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/membership"
 )
 
-// Bonded: a peer proved the group key. A node without a log adopts the log id of a
-// bonded bootstrap peer.
-func (g *Group) Bonded(peer codec.PeerID, log codec.LogID, bootstrap bool) {
-	g.mu.Lock()
-	if bootstrap {
-		g.bootstrap[peer] = true // bounded by the node's own list
+const (
+	maxFrames = 64  // limit of the Raft messages that wait for the Raft actor
+	maxOffers = 256 // limit of the offers by gossip that wait for the coordinator
+
+	// MaxCalls limits the calls that wait for the Raft actor.
+	MaxCalls = 4096
+
+	callTimeout = 30 * time.Second // of a call without a deadline
+)
+
+// Handler takes what the network receives for a group, and sends it to the actors. It bounds their mailboxes: each channel
+// holds one token for each message that is not handled yet. Any goroutine may use it.
+type Handler struct {
+	g      *Group
+	frames chan struct{}
+	offers chan struct{}
+	calls  chan struct{}
+
+	mu        sync.Mutex
+	bootstrap map[codec.PeerID]bool // bootstrap peers that were ever bonded
+}
+
+func newHandler(g *Group) *Handler {
+	return &Handler{
+		g: g, frames: make(chan struct{}, maxFrames), offers: make(chan struct{}, maxOffers), calls: make(chan struct{}, MaxCalls),
+		bootstrap: map[codec.PeerID]bool{},
 	}
-	g.mu.Unlock()
-	if bootstrap && !log.IsZero() && g.cfg.Ledger.LogID().IsZero() {
-		if err := g.cfg.Ledger.SetLogID(log); err != nil {
-			g.fail(err)
+}
+
+// Bonded says that a peer proved the group key. A node without a log adopts the log id of a
+// bonded bootstrap peer.
+func (h *Handler) Bonded(peer codec.PeerID, log codec.LogID, bootstrap bool) {
+	h.mu.Lock()
+	if bootstrap {
+		h.bootstrap[peer] = true // bounded by the node's own list
+	}
+	h.mu.Unlock()
+	if bootstrap && !log.IsZero() && h.g.cfg.Ledger.LogID().IsZero() {
+		if err := h.g.cfg.Ledger.SetLogID(log); err != nil {
+			h.g.fail(err)
 			return
 		}
-		g.log.Info("joining a log", "log_id", log.Short(), "peer", peer)
+		h.g.log.Info("joining a log", "log_id", log.Short(), "peer", peer)
 	}
-	g.log.Debug("bonded", "peer", peer)
-	g.send(&g.consensus.env, bondUp{peer})
-	g.send(&g.coordinator.env, bondUp{peer})
+	h.g.log.Debug("bonded", "peer", peer)
+	h.g.send(&h.g.raft.Address, actor.BondUp{Peer: peer})
+	h.g.send(&h.g.coordinator.Address, actor.BondUp{Peer: peer})
 }
 
-// Unbonded: the last connection to a bonded peer was closed.
-func (g *Group) Unbonded(peer codec.PeerID) {
-	g.log.Debug("bond lost", "peer", peer)
-	g.guests.forget(peer)
-	g.send(&g.consensus.env, bondDown{peer})
-	g.send(&g.coordinator.env, bondDown{peer})
+// Unbonded says that the last connection to a bonded peer was closed.
+func (h *Handler) Unbonded(peer codec.PeerID) {
+	h.g.log.Debug("bond lost", "peer", peer)
+	h.g.invitees.Forget(peer)
+	h.g.send(&h.g.raft.Address, actor.BondDown{Peer: peer})
+	h.g.send(&h.g.coordinator.Address, actor.BondDown{Peer: peer})
 }
 
-// Refused: no bond with a peer was made, because of err.
-func (g *Group) Refused(peer codec.PeerID, err error) {
-	g.log.Warn("no bond with a peer", "peer", peer, "err", err)
+// Refused says that no bond with a peer was made, because of err.
+func (h *Handler) Refused(peer codec.PeerID, err error) {
+	h.g.log.Warn("no bond with a peer", "peer", peer, "err", err)
 }
 
-// AvailabilityAsked: a peer asked by gossip which blocks this node has.
-func (g *Group) AvailabilityAsked(req codec.AvailabilityRequest) {
-	if req.Requester == g.cfg.Self || !g.running() || !g.cfg.Ledger.HasRaftView() && g.cfg.Ledger.Head().Blocks == 0 {
+// AvailabilityAsked answers a peer that asked by gossip which blocks this node has.
+func (h *Handler) AvailabilityAsked(req codec.AvailabilityRequest) {
+	if req.Requester == h.g.cfg.Self || !h.g.running() || !h.g.cfg.Ledger.HasRaftView() && h.g.cfg.Ledger.Head().Blocks == 0 {
 		return // a node that has nothing yet does not connect to say so
 	}
-	if log := g.cfg.Ledger.LogID(); !req.Log.IsZero() && req.Log != log || g.denied(req.Requester, codec.TypeAvailabilityRequest) != nil {
+	if log := h.g.cfg.Ledger.LogID(); !req.Log.IsZero() && req.Log != log || h.g.denied(req.Requester, codec.TypeAvailabilityRequest) != nil {
 		return
 	}
 	select {
-	case g.calls <- struct{}{}:
+	case h.calls <- struct{}{}:
 	default:
 		return // the requester also asks over streams
 	}
-	g.network.Reply(req.Requester, g.offer(req), openTimeout, func(err error) {
-		<-g.calls
+	h.g.network.Reply(req.Requester, h.offer(req), actor.RequestTimeout, func(err error) {
+		<-h.calls
 		if err != nil {
-			g.log.Debug("offer was not delivered", "peer", req.Requester, "err", err)
+			h.g.log.Debug("offer was not delivered", "peer", req.Requester, "err", err)
 		}
 	})
 }
 
-// AvailabilityReplied: a peer answered a request that this node sent by gossip.
-func (g *Group) AvailabilityReplied(from codec.PeerID, m codec.AvailabilityReply) {
+// AvailabilityReplied takes the answer to a request that this node sent by gossip.
+func (h *Handler) AvailabilityReplied(from codec.PeerID, m codec.AvailabilityReply) {
 	if m.Nonce == 0 {
 		return // only the first offer on a stream has none
 	}
 	select {
-	case g.offers <- struct{}{}:
+	case h.offers <- struct{}{}:
 	default:
 		return // no session depends on a single offer
 	}
-	release := func() { <-g.offers }
-	if !g.send(&g.coordinator.env, offered{peer: from, reply: m, done: release}) {
+	release := func() { <-h.offers }
+	if !h.g.send(&h.g.coordinator.Address, fetch.Offered{Peer: from, Reply: m, Done: release}) {
 		release()
 	}
 }
 
 // ServeSync serves a peer's sync stream. It returns when the session is over.
-func (g *Group) ServeSync(from codec.PeerID, s Stream) {
-	c := newConn(s)
-	if g.Serve(from, c) {
+func (h *Handler) ServeSync(from codec.PeerID, s Stream) {
+	c, closed := stream.Accepted(s)
+	if h.Serve(from, c) {
 		select {
-		case <-c.stopped:
-		case <-g.done:
+		case <-closed:
+		case <-h.g.done:
 		}
 	}
 	c.Close()
@@ -91,171 +129,157 @@ func (g *Group) ServeSync(from codec.PeerID, s Stream) {
 
 // Serve starts to serve a peer's sync stream. It returns false if the group has
 // stopped.
-func (g *Group) Serve(from codec.PeerID, c Conn) bool {
-	return g.send(&g.provider.env, sessionOpened{peer: from, conn: c})
+func (h *Handler) Serve(from codec.PeerID, c Conn) bool {
+	return h.g.send(&h.g.provider.Address, provider.StreamOpened{Peer: from, Conn: c})
 }
 
 // RaftReceived handles a frame of a peer's Raft stream, and returns the answers. It
-// waits while too many frames wait for consensus. A peer that does not vote may have
+// waits while too many frames wait for the Raft actor. A peer that does not vote may have
 // only one frame there, so that it cannot delay the voters.
-func (g *Group) RaftReceived(from codec.PeerID, open codec.RaftOpen, m codec.Message) []codec.Message {
+func (h *Handler) RaftReceived(from codec.PeerID, open codec.RaftOpen, m codec.Message) []codec.Message {
 	select {
-	case g.raftCredit <- struct{}{}:
-	case <-g.ctx.Done():
+	case h.frames <- struct{}{}:
+	case <-h.g.ctx.Done():
 		return nil
 	}
 	handled := make(chan struct{})
-	answers := g.TakeRaft(from, open, m, func() { <-g.raftCredit; close(handled) })
-	if g.roleOf(from) != codec.RoleVoter {
+	answers := h.TakeRaft(from, open, m, func() { <-h.frames; close(handled) })
+	if h.g.roleOf(from) != codec.RoleVoter {
 		select {
 		case <-handled:
-		case <-g.ctx.Done():
+		case <-h.g.ctx.Done():
 		}
 	}
 	return answers
 }
 
 // TakeRaft is RaftReceived without waiting. It calls done once, after m was handled.
-func (g *Group) TakeRaft(from codec.PeerID, open codec.RaftOpen, m codec.Message, done func()) []codec.Message {
-	if g.ctx.Err() != nil {
+func (h *Handler) TakeRaft(from codec.PeerID, open codec.RaftOpen, m codec.Message, done func()) []codec.Message {
+	if h.g.ctx.Err() != nil {
 		done()
 		return nil
 	}
-	if mine := g.cfg.Ledger.RaftID(); open.To != mine {
+	if mine := h.g.cfg.Ledger.RaftID(); open.To != mine {
 		done()
 		return []codec.Message{&codec.NotMe{Asked: open.To, Mine: mine}}
 	}
-	if v := g.view(); v != nil {
-		if at, gone := removedFrom(v.Config, open.From, m); gone {
+	if v := h.g.view(); v != nil {
+		if at, gone := membership.RemovedFrom(v.Config, open.From, m); gone {
 			done()
 			return []codec.Message{&codec.RemovedAt{Index: at}}
 		}
 	}
-	if !g.send(&g.consensus.env, raftIn{from, open.From, m, done}) {
+	if !h.g.send(&h.g.raft.Address, raft.Frame{Peer: from, From: open.From, Message: m, Done: done}) {
 		done()
 	}
 	return nil
 }
 
 // RaftAnswered handles an answer on this node's Raft stream to a peer.
-func (g *Group) RaftAnswered(from codec.PeerID, m codec.Message) {
+func (h *Handler) RaftAnswered(from codec.PeerID, m codec.Message) {
 	switch m := m.(type) {
 	case *codec.RemovedAt:
-		g.send(&g.consensus.env, run(func() { g.consensus.claimRemoved(from, m.Index) }))
+		h.g.send(&h.g.raft.Address, raft.RemovalClaimed{Peer: from, Index: m.Index})
 	case *codec.NotMe:
-		g.log.Debug("a member has another raft id now", "peer", from, "was", m.Asked, "raft_id", m.Mine)
+		h.g.log.Debug("a member has another raft id now", "peer", from, "was", m.Asked, "raft_id", m.Mine)
 	}
 }
 
+// Duplicate accepts proof that another process runs with the identity of this node. The
+// process that no leader counts stops. If that is this one, the group stops here with err.
+func (h *Handler) Duplicate(err error) { h.g.send(&h.g.raft.Address, raft.DuplicateProved{Err: err}) }
+
 // Called answers a peer's request.
-func (g *Group) Called(ctx context.Context, from codec.PeerID, m codec.Message) codec.Answer {
+func (h *Handler) Called(ctx context.Context, from codec.PeerID, m codec.Message) codec.Answer {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	a, err := await(ctx, g, func(done func(codec.Answer)) { g.Ask(from, m, done) })
+	a, err := await(ctx, h.g, func(done func(codec.Answer)) { h.Ask(from, m, done) })
 	switch {
 	case errors.Is(err, ErrClosed):
-		return closedAnswer
+		return actor.ClosedAnswer
 	case err != nil:
 		return lateAnswer
 	}
 	return a
 }
 
-// Ask passes the request of a peer, or of this node, to consensus. It calls reply once,
+// Ask passes the request of a peer, or of this node, to the Raft actor. It calls reply once,
 // unless the group stops before. reply must return at once.
-func (g *Group) Ask(from codec.PeerID, m codec.Message, reply func(codec.Answer)) {
+func (h *Handler) Ask(from codec.PeerID, m codec.Message, reply func(codec.Answer)) {
 	if q, ok := m.(*codec.Present); ok {
 		a := codec.Answer{Status: codec.CallOK}
-		if refusal := g.guests.present(from, q); refusal != "" && g.Restricted() {
+		if refusal := h.g.invitees.Present(h.g.cfg.Scheduler.Now(), from, q); refusal != "" && h.g.Restricted() {
 			a = codec.Answer{Status: codec.CallRefused, Reason: refusal}
 		}
 		reply(a)
 		return
 	}
 	select {
-	case g.calls <- struct{}{}:
+	case h.calls <- struct{}{}:
 	default:
-		reply(busyAnswer)
+		reply(actor.BusyAnswer)
 		return
 	}
 	answered := func(a codec.Answer) {
-		<-g.calls
-		if v := g.view(); len(a.Config.Members) > 0 && v.rights.Restricted && g.guests.rightOf(v.rights, from) == 0 {
+		<-h.calls
+		if len(a.Config.Members) > 0 && h.g.Restricted() && !h.g.Invited(from) {
 			a.Config = a.Config.Public()
 		}
 		reply(a)
 	}
-	if !g.send(&g.consensus.env, asked{peer: from, m: m, reply: answered}) {
-		answered(closedAnswer)
+	if !h.g.send(&h.g.raft.Address, raft.Call{Peer: from, Message: m, Reply: answered}) {
+		answered(actor.ClosedAnswer)
 	}
 }
 
-// isTrusted reports whether a peer is a bootstrap peer.
-func (g *Group) isTrusted(p codec.PeerID) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.bootstrap[p]
+// isBootstrap reports whether a peer is a bootstrap peer.
+func (h *Handler) isBootstrap(p codec.PeerID) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.bootstrap[p]
 }
 
 // introduced reports whether a bootstrap peer was ever bonded.
-func (g *Group) introduced() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return len(g.bootstrap) > 0
-}
-
-// roleOf returns the role of a peer according to the applied configuration, or 0 if it is
-// not a member.
-func (g *Group) roleOf(p codec.PeerID) codec.Role {
-	if v := g.view(); v != nil {
-		m, _ := v.Config.ByPeer(p)
-		return m.Role
-	}
-	return 0
-}
-
-// view returns the view of consensus, or nil before Start.
-func (g *Group) view() *raftView {
-	if !g.started.Load() {
-		return nil
-	}
-	return g.consensus.view.Load()
+func (h *Handler) introduced() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.bootstrap) > 0
 }
 
 // offer returns this node's offer: the blocks that it has, and its head.
-func (g *Group) offer(req codec.AvailabilityRequest) codec.AvailabilityReply {
-	l := g.cfg.Ledger
+func (h *Handler) offer(req codec.AvailabilityRequest) codec.AvailabilityReply {
+	l := h.g.cfg.Ledger
 	head := l.Head()
-	r := codec.AvailabilityReply{Nonce: req.Nonce, Head: head, Horizon: l.FirstIndex(), Bytes: l.Size(), StateBytes: uint64(g.cfg.State.Size())}
+	r := codec.AvailabilityReply{Nonce: req.Nonce, Head: head, Horizon: l.FirstIndex(), Bytes: l.Size(), StateBytes: uint64(h.g.cfg.State.Size())}
 	r.Held = l.Held()
 	r.Held = r.Held[:min(len(r.Held), codec.MaxHeld)]
-	r.Rounded = g.sizedRoot(head.Blocks - head.Blocks%codec.ProofGroup)
+	r.Rounded = h.sizedRoot(head.Blocks - head.Blocks%codec.ProofGroup)
 	for _, n := range req.Sizes {
 		if n <= head.Blocks {
-			r.Roots = append(r.Roots, g.sizedRoot(n))
+			r.Roots = append(r.Roots, h.sizedRoot(n))
 		}
 	}
-	if v := g.view(); v != nil && v.open {
-		r.Voter, r.Leader = v.role == codec.RoleVoter, v.Lead
+	if v := h.g.view(); v != nil && v.Open {
+		r.Voter, r.Leader = v.Role == codec.RoleVoter, v.Lead
 		r.Committed = codec.Cursor{Index: v.Commit}
 		if term, err := l.Term(v.Commit); err == nil {
 			r.Committed.Term = term
 		}
 	}
-	if v := g.replay.view.Load(); v != nil {
-		r.Digest, r.Applied, r.Mark = v.block, v.applied, v.making
+	if v, ok := h.g.replay.View(); ok {
+		r.Digest, r.Applied, r.Mark = v.Block, v.Applied, v.Mark
 	}
-	if c := g.checkpoint.Load(); c != nil && c.Index >= l.Begin().Index {
-		r.Checkpoint = *c
+	if c := h.g.provider.Checkpoint(); c.Index >= l.Begin().Index {
+		r.Checkpoint = c
 	}
 	if req.Mark != 0 && req.Mark != r.Checkpoint.Index && req.Mark != r.Mark {
-		g.send(&g.replay.env, markWanted{req.Mark})
+		h.g.send(&h.g.replay.Address, replay.MarkWanted{At: req.Mark})
 	}
 	return r
 }
 
-func (g *Group) sizedRoot(n uint64) codec.SizedRoot {
-	root, err := g.cfg.Ledger.RootAt(n)
+func (h *Handler) sizedRoot(n uint64) codec.SizedRoot {
+	root, err := h.g.cfg.Ledger.RootAt(n)
 	if err != nil {
 		return codec.SizedRoot{}
 	}

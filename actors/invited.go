@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/logmesh/logmesh/actors/internal/actor"
 	"github.com/logmesh/logmesh/codec"
 )
 
@@ -11,7 +12,7 @@ import (
 // invitation to each peer before its requests there. The peers refuse requests of others.
 type invited struct {
 	Port
-	sched   Scheduler
+	sched   actor.Scheduler
 	present codec.Present
 	member  func() bool
 	refused func(why string) // called with a peer's reason why this node may not join, or an empty string

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/actors/internal/actortest"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
@@ -31,9 +32,10 @@ type mesh struct {
 
 type meshMember struct {
 	*Group
+	*Handler
 	mesh   *mesh
 	id     codec.PeerID
-	state  *testState
+	state  *actortest.State
 	disk   gatedFS
 	queues map[codec.PeerID]chan meshFrame
 }
@@ -78,9 +80,11 @@ func newMesh(t *testing.T, observers int) *mesh {
 
 func (x *mesh) make(i int, observer bool) *meshMember {
 	x.t.Helper()
-	m := &meshMember{mesh: x, id: codec.PeerID(fmt.Sprint("member", i)), state: newState(x.t), queues: map[codec.PeerID]chan meshFrame{}}
+	m := &meshMember{mesh: x, id: codec.PeerID(fmt.Sprint("member", i)), state: actortest.NewState(x.t), queues: map[codec.PeerID]chan meshFrame{}}
 	m.disk = gatedFS{vfs.NewMem(), make(gate, 1)}
-	l, err := ledger.Open(ledger.Options{FS: m.disk, Dir: "/ledger", Group: testGroup, Peer: m.id, Salt: [16]byte{byte(i)}, Fold: consensus.Fold, Logger: discard()})
+	l, err := ledger.Open(ledger.Options{
+		FS: m.disk, Dir: "/ledger", Group: actortest.Group, Peer: m.id, Salt: [16]byte{byte(i)}, Fold: consensus.Fold, Logger: actortest.Discard(),
+	})
 	require.NoError(x.t, err)
 	if i == 0 {
 		require.NoError(x.t, groupdir.Found(l, m.id, nil, 3, [codec.FoundingNonce]byte{1}))
@@ -90,10 +94,11 @@ func (x *mesh) make(i int, observer bool) *meshMember {
 		role = codec.RoleObserver
 	}
 	m.Group = New(Config{
-		Self: m.id, Group: testGroup, Ledger: l, State: m.state.State, Procedures: testProcedures, Role: role, Addrs: func() []string { return nil },
+		Self: m.id, Group: actortest.Group, Ledger: l, State: m.state.State, Procedures: actortest.Procedures, Role: role, Addrs: func() []string { return nil },
 		Random: counting(byte(64 * i)),
-		Logger: discard(),
+		Logger: actortest.Discard(),
 	})
+	m.Handler = m.Group.Handler()
 	return m
 }
 
@@ -167,7 +172,7 @@ func (x *mesh) requireApplied(m *meshMember, commands int) {
 		return true
 	})
 	for _, o := range x.members {
-		require.Equal(x.t, commands, o.state.applied(), "%s", o.id)
+		require.Equal(x.t, commands, o.state.Applied(), "%s", o.id)
 	}
 }
 
@@ -238,9 +243,9 @@ func (m *meshMember) Reply(_ context.Context, to codec.PeerID, r codec.Availabil
 
 func (m *meshMember) OpenSync(_ context.Context, to codec.PeerID) (Stream, error) {
 	if m.mesh.lost(m.id, to) || m.mesh.lost(to, m.id) {
-		return nil, errNoNetwork
+		return nil, actortest.ErrNoNetwork
 	}
-	ours, theirs := streamPair(1 << 20)
+	ours, theirs := actortest.StreamPair(1 << 20)
 	go m.mesh.member(to).ServeSync(m.id, theirs)
 	return ours, nil
 }
@@ -323,7 +328,7 @@ func (m *meshMember) execute(t *testing.T, command string) state.Outcome {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	r := <-m.run(ctx, func() (*Call, error) { return m.Begin(echo(command)) })
+	r := <-m.run(ctx, func() (*Call, error) { return m.Begin(actortest.Echo(command)) })
 	require.NoError(t, r.err)
 	require.NoError(t, r.Err)
 	return r.Outcome

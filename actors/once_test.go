@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/actors/internal/actortest"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/state"
 )
@@ -25,7 +26,7 @@ func TestCommandsInFlightWhileLeadersChange(t *testing.T) {
 			for i := range 20 {
 				for _, m := range append(x.others(l), x.members[3]) {
 					name := fmt.Sprint(commands, i, m.id)
-					calls = append(calls, m.run(t.Context(), func() (*Call, error) { return m.Begin(echo(name)) }))
+					calls = append(calls, m.run(t.Context(), func() (*Call, error) { return m.Begin(actortest.Echo(name)) }))
 					commands++
 				}
 				if i == 10 {
@@ -49,7 +50,7 @@ func TestCommandsInFlightWhileLeadersChange(t *testing.T) {
 // earlier copies may have been applied. The one after it uses a new session.
 func TestEvictedSessions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newLone(t, true, &fakeNetwork{})
+		x := newLone(t, true, &actortest.Network{})
 		x.execute("own")
 		for i := range state.MaxSessions {
 			open := codec.AppendCommand(nil, codec.Command{Payload: fmt.Appendf(nil, "%016d", i)})
@@ -58,13 +59,14 @@ func TestEvictedSessions(t *testing.T) {
 			require.Equal(t, codec.CallOK, (<-taken).Status)
 		}
 		synctest.Wait()
-		call, err := x.Begin(echo("unlucky"))
+		call, err := x.Begin(actortest.Echo("unlucky"))
 		require.NoError(t, err)
-		o := <-call.done
+		o, _, err := x.Await(x.context(), call)
+		require.NoError(t, err)
 		require.ErrorIs(t, o.Err, ErrSessionExpired)
 		require.True(t, o.Maybe)
 		x.execute("lucky")
-		last, _ := x.state.last()
+		last, _ := x.state.Last()
 		require.Equal(t, "lucky", last)
 	})
 }
@@ -72,9 +74,9 @@ func TestEvictedSessions(t *testing.T) {
 // If the answer has arrived when ctx ends, the answer counts.
 func TestAwaitPrefersTheAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newLone(t, true, &fakeNetwork{})
+		x := newLone(t, true, &actortest.Network{})
 		for range 50 { // select picks randomly
-			call, err := x.Begin(echo("x"))
+			call, err := x.Begin(actortest.Echo("x"))
 			require.NoError(t, err)
 			time.Sleep(time.Second)
 			ctx, cancel := context.WithCancel(t.Context())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/actors/internal/actor"
 	"github.com/logmesh/logmesh/codec"
 )
 
@@ -45,7 +46,7 @@ func TestCutOffLeaderAnswersNoRead(t *testing.T) {
 		require.NoError(t, err)
 		require.GreaterOrEqual(t, at, last)
 		require.GreaterOrEqual(t, <-early, last)
-		data, _, err := l.state.lastAt(t.Context(), l.Group, at)
+		data, _, err := lastAt(t.Context(), l.Group, l.state, at)
 		require.NoError(t, err)
 		require.Equal(t, "new", data)
 	})
@@ -58,9 +59,9 @@ func TestFollowersLearnOfCommits(t *testing.T) {
 		l := x.leader()
 		for range 3 {
 			last := l.execute(t, "write").Index
-			time.Sleep(2 * noticeDelay) // of the bubble's clock
+			time.Sleep(4 * time.Millisecond) // twice the delay of a notice
 			for _, m := range x.members {
-				require.Equal(t, last, m.replay.appliedNow())
+				require.Equal(t, last, m.Status().Applied)
 			}
 		}
 	})
@@ -123,7 +124,7 @@ func TestReadsWithoutLeader(t *testing.T) {
 		_, err := m.readIndex(t, time.Minute)
 		require.ErrorIs(t, err, ErrNoLeader)
 
-		data, at, err := m.state.lastAt(t.Context(), m.Group, 0)
+		data, at, err := lastAt(t.Context(), m.Group, m.state, 0)
 		require.NoError(t, err)
 		require.Equal(t, "a", data)
 		require.Equal(t, last, at)
@@ -131,12 +132,43 @@ func TestReadsWithoutLeader(t *testing.T) {
 		next := l.execute(t, "b").Index
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, _, err = m.state.lastAt(ctx, m.Group, next)
+		_, _, err = lastAt(ctx, m.Group, m.state, next)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		x.isolate(m, false)
-		data, at, err = m.state.lastAt(t.Context(), m.Group, next)
+		data, at, err = lastAt(t.Context(), m.Group, m.state, next)
 		require.NoError(t, err)
 		require.Equal(t, "b", data)
 		require.GreaterOrEqual(t, at, next)
+	})
+}
+
+// Reads that arrive while a ReadIndex is running share the next one. No read uses an
+// answer that was requested before the read arrived.
+func TestReadsShare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var asks codec.Index // number of requests so far
+		answer := make(chan struct{})
+		s := strongReads{sched: actor.Goroutines(t.Context().Done()), ended: t.Context()}
+		s.ask = func(_ codec.Message, _ time.Duration, done func(codec.Answer, error)) bool {
+			asks++
+			at := asks
+			<-answer
+			done(codec.Answer{Status: codec.CallOK, Index: at}, nil)
+			return true
+		}
+		got := make(chan codec.Index, 501)
+		join := func() { s.join(func(i codec.Index, _ error) { got <- i }) }
+		join()
+		synctest.Wait()
+		for range 500 {
+			join()
+		}
+		close(answer)
+		synctest.Wait()
+		require.Equal(t, ReadCounts{Strong: 501, Rounds: 2}, s.counts.Read())
+		require.EqualValues(t, 1, <-got)
+		for range 500 {
+			require.EqualValues(t, 2, <-got)
+		}
 	})
 }

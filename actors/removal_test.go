@@ -10,40 +10,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/actors/internal/actortest"
+	"github.com/logmesh/logmesh/actors/raft"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/ledger"
 )
-
-// Any member knows from its own log which nodes were removed. It never says so to a
-// node that may be newer than that log, or to a joiner.
-func TestRemovedFrom(t *testing.T) {
-	config := codec.Configuration{
-		Index: 20, Members: []codec.Member{{RaftID: 1, Peer: "a", Role: codec.RoleVoter}},
-		Removed: []codec.Removal{{RaftID: 7, Index: 12}},
-	}
-	for name, c := range map[string]struct {
-		from codec.RaftID
-		m    codec.Message
-		at   codec.Index
-		gone bool
-	}{
-		"a member":                       {1, &codec.Progress{RaftApplied: 5}, 0, false},
-		"removed":                        {7, &codec.RaftBatch{}, 12, true},
-		"removed, whatever it says":      {7, &codec.Progress{RaftApplied: 50}, 12, true},
-		"forgotten, older than our log":  {8, &codec.Progress{RaftApplied: 19}, 20, true},
-		"unknown, added after our log":   {8, &codec.Progress{RaftApplied: 20}, 0, false},
-		"unknown, a joiner that answers": {8, &codec.RaftBatch{}, 0, false},
-		"unknown, the opening":           {8, &codec.RaftOpen{}, 0, false},
-	} {
-		at, gone := removedFrom(config, c.from, c.m)
-		require.Equal(t, c.gone, gone, name)
-		if gone {
-			require.Equal(t, c.at, at, name)
-		}
-	}
-}
 
 // requireRemoved waits until the group has stopped because of a removal.
 func (x *lone) requireRemoved(at codec.Index) {
@@ -64,8 +37,8 @@ func (x *lone) requireRemoved(at codec.Index) {
 func TestClaimOfRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mine atomic.Uint64
-		net := &fakeNetwork{bonds: []codec.PeerID{"stranger", "friend"}}
-		net.call = func(context.Context, codec.PeerID, codec.Message) (codec.Answer, error) {
+		net := &actortest.Network{Bonded: []codec.PeerID{"stranger", "friend"}}
+		net.OnCall = func(context.Context, codec.PeerID, codec.Message) (codec.Answer, error) {
 			config := codec.Configuration{
 				Index: 100, Members: []codec.Member{{RaftID: 9, Peer: "friend", Role: codec.RoleVoter}},
 				Removed: []codec.Removal{{RaftID: codec.RaftID(mine.Load()), Index: 100}},
@@ -92,23 +65,23 @@ func TestClaimOfRemoval(t *testing.T) {
 // A joiner is told that its raft id was removed. It believes that only when a bootstrap
 // peer lists the removal.
 func TestJoinerOfRemovedId(t *testing.T) {
-	log := newLog(t, 2, 1000, "a")
+	log := actortest.NewLog(t, 2, 1000, "a")
 	synctest.Test(t, func(t *testing.T) {
-		peer := members(log, 1, 2)[0]
+		peer := actortest.Peers(log, 1, 2)[0]
 		var mu sync.Mutex
 		removed := false
 		var mine atomic.Uint64
-		net := &fakeNetwork{bonds: []codec.PeerID{peer.id}}
-		net.open = func(context.Context, codec.PeerID) (Stream, error) {
-			ours, theirs := streamPair(1 << 20)
-			go peer.serve(theirs)
+		net := &actortest.Network{Bonded: []codec.PeerID{peer.ID}}
+		net.OnOpenSync = func(context.Context, codec.PeerID) (Stream, error) {
+			ours, theirs := actortest.StreamPair(1 << 20)
+			go peer.Serve(theirs)
 			return ours, nil
 		}
-		net.call = func(_ context.Context, _ codec.PeerID, m codec.Message) (codec.Answer, error) {
+		net.OnCall = func(_ context.Context, _ codec.PeerID, m codec.Message) (codec.Answer, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			if _, members := m.(*codec.Members); members {
-				a := votersAnswer(peer.id)
+				a := actortest.VotersAnswer(peer.ID)
 				if removed {
 					a.Config.Index, a.Config.Removed = 1000, []codec.Removal{{RaftID: codec.RaftID(mine.Load()), Index: 300}}
 				}
@@ -121,9 +94,9 @@ func TestJoinerOfRemovedId(t *testing.T) {
 		}
 		x := newLone(t, false, net)
 		mine.Store(uint64(x.cfg.Ledger.RaftID()))
-		x.Bonded(peer.id, codec.LogID{}, true)
-		require.NoError(t, x.Applied(x.context(), log.ends[1].Index))
-		x.RaftAnswered(peer.id, &codec.RemovedAt{Index: 1000})
+		x.Bonded(peer.ID, codec.LogID{}, true)
+		require.NoError(t, x.Applied(x.context(), log.Ends[1].Index))
+		x.RaftAnswered(peer.ID, &codec.RemovedAt{Index: 1000})
 		time.Sleep(3 * time.Second)
 		require.NoError(t, x.Err())
 		mu.Lock()
@@ -136,35 +109,35 @@ func TestJoinerOfRemovedId(t *testing.T) {
 // A joiner does not wait for the voters that another joiner names, because these may have been
 // replaced.
 func TestJoinThroughJoiner(t *testing.T) {
-	log := newLog(t, 2, 1000, "a")
+	log := actortest.NewLog(t, 2, 1000, "a")
 	synctest.Test(t, func(t *testing.T) {
-		peer, began := members(log, 1, 2)[0], time.Now()
-		net := &fakeNetwork{bonds: []codec.PeerID{peer.id}}
-		net.open = func(context.Context, codec.PeerID) (Stream, error) {
-			ours, theirs := streamPair(1 << 20)
-			go peer.serve(theirs)
+		peer, began := actortest.Peers(log, 1, 2)[0], time.Now()
+		net := &actortest.Network{Bonded: []codec.PeerID{peer.ID}}
+		net.OnOpenSync = func(context.Context, codec.PeerID) (Stream, error) {
+			ours, theirs := actortest.StreamPair(1 << 20)
+			go peer.Serve(theirs)
 			return ours, nil
 		}
-		net.call = func(_ context.Context, _ codec.PeerID, m codec.Message) (codec.Answer, error) {
+		net.OnCall = func(_ context.Context, _ codec.PeerID, m codec.Message) (codec.Answer, error) {
 			if _, asks := m.(*codec.Members); !asks {
 				return codec.Answer{Status: codec.CallUnavailable}, nil
 			}
 			if time.Since(began) < time.Second {
-				return votersAnswer("x", "y", "z"), nil
+				return actortest.VotersAnswer("x", "y", "z"), nil
 			}
-			return votersAnswer(peer.id), nil
+			return actortest.VotersAnswer(peer.ID), nil
 		}
 		x := newLone(t, false, net)
-		x.Bonded(peer.id, codec.LogID{}, true)
-		require.NoError(t, x.Applied(x.context(), log.ends[1].Index))
-		require.Less(t, time.Since(began), voterPatience)
+		x.Bonded(peer.ID, codec.LogID{}, true)
+		require.NoError(t, x.Applied(x.context(), log.Ends[1].Index))
+		require.Less(t, time.Since(began), 10*time.Second, "it has not waited for silent voters")
 	})
 }
 
 // A change fails with the leader's reason, or with an error that says what is unknown.
 func TestChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newLone(t, true, &fakeNetwork{})
+		x := newLone(t, true, &actortest.Network{})
 		x.execute("a")
 		mine := x.cfg.Ledger.RaftID()
 		var refused *RefusedError
@@ -189,7 +162,7 @@ func TestChange(t *testing.T) {
 // A member that removes itself may stop before the leader's answer arrives.
 func TestRemoveItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newLone(t, true, &fakeNetwork{})
+		x := newLone(t, true, &actortest.Network{})
 		x.execute("a")
 		x.fail(&RemovedError{Index: 5})
 		<-x.Done()
@@ -203,7 +176,7 @@ func TestRemoveItself(t *testing.T) {
 
 func TestChangePending(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newLone(t, false, &fakeNetwork{}) // no leader
+		x := newLone(t, false, &actortest.Network{}) // no leader
 		_, err := x.Change(x.context(), &codec.Remove{RaftID: 5})
 		require.ErrorIs(t, err, ErrNoLeader)
 		require.NotErrorAs(t, err, new(*UnknownOutcomeError), "nobody has it")
@@ -216,15 +189,15 @@ func TestChangePending(t *testing.T) {
 func TestChangeMaybe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
-		answer, err := codec.Answer{}, errNoNetwork
-		net := &fakeNetwork{call: func(context.Context, codec.PeerID, codec.Message) (codec.Answer, error) {
+		answer, err := codec.Answer{}, actortest.ErrNoNetwork
+		net := &actortest.Network{OnCall: func(context.Context, codec.PeerID, codec.Message) (codec.Answer, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			return answer, err
 		}}
 		x := newLone(t, false, net)
 		synctest.Wait()
-		x.consensus.view.Store(&raftView{Status: consensus.Status{Leader: "other"}})
+		x.leader.view = func() *raft.View { return &raft.View{Status: consensus.Status{Leader: "other"}} }
 		_, got := x.Change(x.context(), &codec.Remove{RaftID: 5})
 		require.ErrorAs(t, got, new(*UnknownOutcomeError))
 		require.ErrorContains(t, got, "the leader did not answer")
@@ -248,14 +221,19 @@ func TestChangeMaybe(t *testing.T) {
 // M1: any member tells a removed node about the removal, and ignores its messages.
 func TestAnyMemberTellsTheRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newLone(t, false, &fakeNetwork{}) // a member that does not lead
-		synctest.Wait()
-		x.consensus.view.Store(&raftView{Status: consensus.Status{Config: codec.Configuration{Index: 20, Removed: []codec.Removal{{RaftID: 7, Index: 12}}}}})
-		open := codec.RaftOpen{From: 7, To: x.cfg.Ledger.RaftID()}
+		x := newMesh(t, 1)
+		gone, follower := x.members[3], x.others(x.leader())[0]
+		id := gone.cfg.Ledger.RaftID()
+		x.isolate(gone, true)
+		follower.change(t, &codec.Remove{RaftID: id})
+		time.Sleep(time.Second) // in a bubble
+		at, _ := follower.view().Config.RemovedAt(id)
+		require.NotZero(t, at)
+		open := codec.RaftOpen{From: id, To: follower.cfg.Ledger.RaftID()}
 		for _, m := range []codec.Message{&open, &codec.RaftBatch{Messages: [][]byte{{1}}}, &codec.Progress{}} {
-			require.Equal(t, []codec.Message{&codec.RemovedAt{Index: 12}}, x.RaftReceived("gone", open, m))
+			require.Equal(t, []codec.Message{&codec.RemovedAt{Index: at}}, follower.RaftReceived(gone.id, open, m))
 		}
-		require.Empty(t, x.raftCredit)
+		require.Zero(t, follower.Counts().Raft.Refused, "Raft has not seen them")
 	})
 }
 
@@ -264,18 +242,18 @@ func TestMemberAsksForItsRole(t *testing.T) {
 	for _, role := range []codec.Role{codec.RoleVoter, codec.RoleObserver} {
 		synctest.Test(t, func(t *testing.T) {
 			joins := make(chan codec.Role, 100)
-			net := &fakeNetwork{bonds: []codec.PeerID{"other"}}
-			net.call = func(_ context.Context, _ codec.PeerID, m codec.Message) (codec.Answer, error) {
+			net := &actortest.Network{Bonded: []codec.PeerID{"other"}}
+			net.OnCall = func(_ context.Context, _ codec.PeerID, m codec.Message) (codec.Answer, error) {
 				if j, ok := m.(*codec.Join); ok {
 					joins <- j.Role
 				}
 				return codec.Answer{Status: codec.CallUnavailable}, nil
 			}
-			l := openLedger(t, self)
-			require.NoError(t, groupdir.Found(l, self, nil, 1, [codec.FoundingNonce]byte{1}))
+			l := actortest.OpenLedger(t, actortest.Self)
+			require.NoError(t, groupdir.Found(l, actortest.Self, nil, 1, [codec.FoundingNonce]byte{1}))
 			g := New(Config{
-				Self: self, Group: testGroup, Ledger: l, State: newState(t).State, Procedures: testProcedures, Role: role,
-				Addrs: func() []string { return nil }, Random: func([]byte) {}, Logger: discard(),
+				Self: actortest.Self, Group: actortest.Group, Ledger: l, State: actortest.NewState(t).State, Procedures: actortest.Procedures, Role: role,
+				Addrs: func() []string { return nil }, Random: func([]byte) {}, Logger: actortest.Discard(),
 			})
 			g.Start(net)
 			time.Sleep(5 * time.Second)

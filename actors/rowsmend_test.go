@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/actors/internal/actortest"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
@@ -39,12 +40,12 @@ func (*rottingRows) Draft(state.Incoming) (state.Draft, error) { return nil, sys
 func TestDamagedRowsKeepTheWholeLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk, store := vfs.NewMem(), &rottingRows{Store: state.NewMemory()}
-		l, err := ledger.Open(ledger.Options{FS: disk, Dir: "/d", Group: testGroup, Peer: self, Fold: consensus.Fold})
+		l, err := ledger.Open(ledger.Options{FS: disk, Dir: "/d", Group: actortest.Group, Peer: actortest.Self, Fold: consensus.Fold})
 		require.NoError(t, err)
-		require.NoError(t, groupdir.Found(l, self, nil, 1, [codec.FoundingNonce]byte{1}))
+		require.NoError(t, groupdir.Found(l, actortest.Self, nil, 1, [codec.FoundingNonce]byte{1}))
 		rows, err := state.Open(store)
 		require.NoError(t, err)
-		x := newLoneWith(t, l, &testState{rows}, &fakeNetwork{})
+		x := newLoneWith(t, l, &actortest.State{State: rows}, &actortest.Network{})
 		for range 24 {
 			x.execute(strings.Repeat("x", 500<<10))
 		}

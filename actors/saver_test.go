@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"cmp"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -9,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/actors/internal/actortest"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
@@ -62,33 +64,34 @@ func (f gatedFile) SyncTo(length int64) (full bool, err error) {
 func TestConsensusGoesOnWhileTheDiskWorks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := gatedFS{vfs.NewMem(), make(gate, 1)}
-		l, err := ledger.Open(ledger.Options{FS: disk, Dir: "/ledger", Group: testGroup, Peer: self, Salt: [16]byte{1}, Fold: consensus.Fold, Logger: discard()})
+		l, err := ledger.Open(ledger.Options{
+			FS: disk, Dir: "/ledger", Group: actortest.Group, Peer: actortest.Self, Salt: [16]byte{1}, Fold: consensus.Fold, Logger: actortest.Discard(),
+		})
 		require.NoError(t, err)
-		require.NoError(t, groupdir.Found(l, self, nil, 1, [codec.FoundingNonce]byte{1}))
-		x := newLoneOn(t, l, &fakeNetwork{})
+		require.NoError(t, groupdir.Found(l, actortest.Self, nil, 1, [codec.FoundingNonce]byte{1}))
+		x := newLoneOn(t, l, &actortest.Network{})
 		x.execute("first")
 		before := l.LastIndex()
 
 		open := disk.gate.hold(t) // the next sync waits
 		var calls []*Call
 		for range 3 {
-			call, err := x.Begin(echo("x"))
+			call, err := x.Begin(actortest.Echo("x"))
 			require.NoError(t, err)
 			calls = append(calls, call)
 			time.Sleep(time.Second)
 		}
 		synctest.Wait() // the last tick has the present time
-		a := x.Called(x.context(), self, &codec.Members{})
+		a := x.Called(x.context(), actortest.Self, &codec.Members{})
 		require.Equal(t, codec.CallOK, a.Status)
 		require.False(t, x.ticking.Load(), "ticks are taken")
 		require.Equal(t, before, l.LastIndex())
-		require.Equal(t, 1, x.state.applied())
-		for _, call := range calls {
-			require.Empty(t, call.done)
-		}
+		require.Equal(t, 1, x.state.Applied())
+		require.EqualValues(t, 1, x.Counts().Commands.Applied)
 		open()
 		for _, call := range calls {
-			require.NoError(t, (<-call.done).Err)
+			o, _, err := x.Await(x.context(), call)
+			require.NoError(t, cmp.Or(err, o.Err))
 		}
 	})
 }
@@ -101,7 +104,7 @@ func TestLeaderWithStalledDiskHandsOver(t *testing.T) {
 		l := x.leader()
 		term := l.Status().Term
 		open := l.disk.gate.hold(t) // its next sync waits
-		first := l.run(t.Context(), func() (*Call, error) { return l.Begin(echo("a")) })
+		first := l.run(t.Context(), func() (*Call, error) { return l.Begin(actortest.Echo("a")) })
 		x.until("another leads", func() bool { return l.Status().Role != "leader" && x.others(l)[0].Status().Leader != l.id })
 		x.others(l)[1].execute(t, "b")
 		time.Sleep(time.Minute)

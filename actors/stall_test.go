@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"cmp"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/actors/internal/actortest"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
@@ -32,18 +34,18 @@ func TestStalledNodeIsNotOnline(t *testing.T) {
 		t.Run(part, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				gates := map[string]gate{"log": make(gate, 1), "rows": make(gate, 1)}
-				l, err := ledger.Open(ledger.Options{FS: gatedFS{vfs.NewMem(), gates["log"]}, Dir: "/d", Group: testGroup, Peer: self, Fold: consensus.Fold})
+				l, err := ledger.Open(ledger.Options{FS: gatedFS{vfs.NewMem(), gates["log"]}, Dir: "/d", Group: actortest.Group, Peer: actortest.Self, Fold: consensus.Fold})
 				require.NoError(t, err)
-				require.NoError(t, groupdir.Found(l, self, nil, 1, [codec.FoundingNonce]byte{1}))
+				require.NoError(t, groupdir.Found(l, actortest.Self, nil, 1, [codec.FoundingNonce]byte{1}))
 				rows, err := state.Open(gatedRows{state.NewMemory(), gates["rows"]})
 				require.NoError(t, err)
-				x := newLoneWith(t, l, &testState{rows}, &fakeNetwork{})
+				x := newLoneWith(t, l, &actortest.State{State: rows}, &actortest.Network{})
 				x.execute("first")
 				time.Sleep(time.Minute) // in a bubble
 				require.Equal(t, status.PhaseOnline, x.Status().Phase, "an idle node is not stalled")
 
 				open := gates[part].hold(t)
-				call, err := x.Begin(echo("second"))
+				call, err := x.Begin(actortest.Echo("second"))
 				require.NoError(t, err)
 				time.Sleep(stallTime + 2*time.Second) // in a bubble
 				s := x.Status()
@@ -51,7 +53,8 @@ func TestStalledNodeIsNotOnline(t *testing.T) {
 				require.Contains(t, s.Detail, "has taken no write")
 
 				open()
-				require.NoError(t, (<-call.done).Err)
+				o, _, err := x.Await(x.context(), call)
+				require.NoError(t, cmp.Or(err, o.Err))
 				time.Sleep(time.Second) // in a bubble
 				require.Equal(t, status.PhaseOnline, x.Status().Phase)
 			})

@@ -2,179 +2,118 @@ package actors
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
+	"context"
 	"slices"
 	"time"
 
+	"github.com/logmesh/logmesh/actors/coordinator"
 	"github.com/logmesh/logmesh/codec"
-	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/status"
 )
 
 // Status returns the state of the group, as its actors and its ledger have it now. The
 // caller fills in what only it knows: names, addresses, round trips and alerts.
 func (g *Group) Status() status.Status {
-	l, now := g.cfg.Ledger, g.cfg.Scheduler.Now()
+	l, x := g.cfg.Ledger, snapshot{g: g, now: g.cfg.Scheduler.Now()}
 	head := l.Head()
 	s := status.Status{
 		Log: l.LogID(), Peer: g.cfg.Self, RaftID: l.RaftID(), Role: "none",
 		Committed: head.Last, Last: max(l.LastIndex(), head.Last), Blocks: head.Blocks, Root: head.Root,
-		Horizon: l.FirstIndex(), Whole: l.Whole(), DiskBytes: l.DiskBytes(), Begin: l.Begin().Index, LogBytes: int64(l.Size()), KeepLog: g.cfg.KeepLog, StateBytes: g.cfg.State.Size(), Full: l.Full(now), ServeRate: g.rate.Load(),
+		Horizon: l.FirstIndex(), Whole: l.Whole(), DiskBytes: l.DiskBytes(), Begin: l.Begin().Index, LogBytes: int64(l.Size()),
+		KeepLog: g.cfg.KeepLog, StateBytes: g.cfg.State.Size(), Full: l.Full(x.now), ServeRate: g.serveRate.Load(),
 	}
 	for _, hole := range l.Holes() {
 		s.Missing += hole.To - hole.From
 	}
-	var raft raftView
-	var replay replayView
 	if g.started.Load() {
 		if !isDone(g.done) {
 			s.Bonds = g.network.Bonds()
 		}
-		if v := g.consensus.view.Load(); v != nil {
-			raft = *v
+		if v := g.raft.View(); v != nil {
+			x.raft = *v
 		}
-		if v := g.replay.view.Load(); v != nil {
-			replay = *v
-		}
-		if sync := g.coordinator.view.Load(); sync != nil && sync.Finished {
-			s.LastSync = sync
+		x.replay, _ = g.replay.View()
+		if last := g.coordinator.Session(); last != nil && last.Finished {
+			s.LastSync = last
 		} else {
-			s.Sync = sync
+			s.Sync = last
 		}
 	}
-	s.Alive, s.Open, s.Leader, s.Term, s.NoQuorum, s.Unsettled, s.SlowAt = raft.at, raft.open, raft.Leader, raft.Term, raft.noQuorum, raft.unsettled, raft.slowAt
-	s.Committed, s.CommitPerSec = max(s.Committed, raft.Commit), raft.perSec
-	s.Applied, s.Digest, s.BlockDigest, s.BlockEnd = replay.applied, replay.digest, replay.block.Digest, replay.blockEnd
-	s.ConfigIndex, s.Target, s.Restricted = raft.members.Index, raft.members.Target, raft.members.Restricted
-	if raft.Lead {
+	v := &x.raft
+	s.Alive, s.Open, s.Leader, s.Term, s.NoQuorum, s.Unsettled, s.SlowAt = v.At, v.Open, v.Leader, v.Term, v.NoQuorum, v.Unready, v.SlowAt
+	s.Committed, s.CommitPerSec = max(s.Committed, v.Commit), v.PerSec
+	s.Applied, s.Digest, s.BlockDigest, s.BlockEnd = x.replay.Applied, x.replay.Digest, x.replay.Block.Digest, x.replay.BlockEnd
+	s.ConfigIndex, s.Target, s.Restricted = v.Members.Index, v.Members.Target, v.Members.Restricted
+	if v.Lead {
 		s.Role = "leader"
-	} else if raft.role != 0 {
-		s.Role = raft.role.String()
+	} else if v.Role != 0 {
+		s.Role = v.Role.String()
 	}
-	s.Members = make([]status.MemberStatus, 0, len(raft.members.Members))
-	for _, m := range raft.members.Members {
-		s.Members = append(s.Members, g.memberStatus(m, &s, &raft, &replay, now))
+	s.Members = make([]status.MemberStatus, 0, len(v.Members.Members))
+	for _, m := range v.Members.Members {
+		s.Members = append(s.Members, x.member(m, &s))
 	}
-	counts := g.counters.read()
-	s.Damage = cmp.Or(counts.RowsDamage.problem("state", now), counts.LogDamage.problem("log", now))
-	s.Stalled = g.stalled(&raft, now)
-	s.Phase = g.phase(&s, &raft, &replay)
+	s.Damage = cmp.Or(g.replay.Damage().Problem("state", x.now), g.raft.Damage().Problem("log", x.now))
+	s.Stalled = x.stalled()
+	s.Phase = x.phase(&s)
 	if s.Phase == status.PhaseReplaying {
-		s.Replay = replay.status(raft.Commit, now)
+		s.Replay = x.replay.Status(v.Commit, x.now)
 	}
-	s.Detail = g.detail(&s, &raft)
+	s.Detail = x.detail(&s)
 	return s
 }
 
-func (g *Group) memberStatus(m codec.Member, s *status.Status, raft *raftView, replay *replayView, now time.Time) status.MemberStatus {
-	out := status.MemberStatus{Peer: m.Peer, RaftID: m.RaftID, Role: m.Role, Addrs: m.Addrs, Leader: m.Peer == s.Leader, Self: m.Peer == s.Peer, Trails: -1}
-	out.Connected = out.Self || slices.Contains(s.Bonds, m.Peer)
-	if s.Restricted && (raft.open || m.Grant != (codec.Grant{})) { // a node that nobody has invited learns no rights
-		out.Right, out.Invitation = m.Right(), m.Grant.Invitation
-		if m.Grant.Ends != 0 {
-			out.Ends = time.Unix(int64(m.Grant.Ends), 0).Add(g.cfg.State.Calendar().Offset).Truncate(time.Second).UTC()
-		}
+// Counts returns the current counts.
+func (g *Group) Counts() Counts {
+	c := Counts{
+		Raft: g.raft.Counts(), Commands: g.client.Counts(), Reads: g.reads.counts.Read(), Served: g.provider.Counts(),
+		Synced: g.coordinator.Totals(), LogDamage: g.raft.Damage(), RowsDamage: g.replay.Damage(), Scrub: g.scrub.Read(), Window: g.cfg.Window,
 	}
-	far := distant(raft.members, raft.role, m) // it does not report to this node, or not any more
-	out.Distant = far && !out.Connected
-	if r, ok := raft.reports[m.RaftID]; out.Self {
-		out.Applied, out.Trails, out.Digest = replay.applied, int64(raft.Commit-min(raft.Commit, replay.applied)), replay.block
-	} else if ok && !far {
-		out.Applied, out.Trails, out.PerSec, out.Digest = r.MachineApplied, r.trails(raft.Commit, now), r.perSec, r.Digest
+	if g.started.Load() {
+		v, _ := g.replay.View()
+		c.Mailboxes, c.ReplayTarget, c.ReplayBytes = g.system.Waiting(), v.Target, g.replay.Queued()
 	}
-	if i := slices.IndexFunc(raft.Peers, func(p consensus.PeerStatus) bool { return p.ID == m.RaftID }); i >= 0 {
-		if out.State = raft.Peers[i].State; !raft.Peers[i].Active {
-			out.State = "silent"
-		}
-	}
-	return out
+	return c
 }
 
-// stallTime is how long a write may hang before the node counts as stalled.
-const stallTime = 10 * time.Second
+// ScrubRead counts bytes that the scrub has read.
+func (g *Group) ScrubRead(bytes int) { g.scrub.Add(func(c *ScrubCounts) { c.Bytes += uint64(bytes) }) }
 
-// stalled reports whether consensus, the saver or replay has waited for a write since stallTime.
-func (g *Group) stalled(raft *raftView, now time.Time) bool {
-	if !raft.open || !g.running() {
-		return false
+// ScrubEnded counts a whole pass of the scrub.
+func (g *Group) ScrubEnded() { g.scrub.Add(func(c *ScrubCounts) { c.Passes++ }) }
+
+// drawingTime limits how long Syncs waits for the coordinator, which may have other messages to handle first.
+const drawingTime = time.Second
+
+// Syncs returns the running session, if there is one, and then the last sessions that
+// ended and had something to fetch, newest first. If cells > 0, each has a map of at
+// most that many cells.
+func (g *Group) Syncs(cells int) []status.SyncStatus {
+	running := g.runningSync(cells)
+	ended := g.coordinator.Ended(cells)
+	if running == nil {
+		return ended
 	}
-	since := []time.Time{raft.at, raft.savingAt}
-	if alive := g.replay.alive.Load(); alive != nil {
-		since = append(since, *alive)
-	}
-	return slices.ContainsFunc(since, func(t time.Time) bool { return !t.IsZero() && now.Sub(t) > stallTime })
+	ended = slices.DeleteFunc(ended, func(s status.SyncStatus) bool { return s.Session == running.Session }) // it has ended since
+	return append([]status.SyncStatus{*running}, ended...)
 }
 
-// level is how many entries the machine of an online member may lack.
-const level = 1024
-
-func (g *Group) phase(s *status.Status, raft *raftView, replay *replayView) status.Phase {
-	switch {
-	case isDone(g.done) && (errors.Is(g.Err(), ErrRemoved) || raft.open && raft.role == 0):
-		return status.PhaseRemoved
-	case isDone(g.done):
-		return status.PhaseStopped
-	case s.Missing > 0:
-		return status.PhaseRepairing
-	case s.Sync != nil && s.Sync.Needed > 0 && (!raft.open || s.Sync.Needed > s.Sync.Done && !g.coordinator.mends.Load()):
-		return status.PhaseCatchingUp
-	case !raft.open || raft.role == 0:
-		return status.PhaseJoining
-	case s.Stalled || replay.applied+level < max(replay.target, raft.Commit):
-		return status.PhaseReplaying
+// runningSync returns the running session, or nil. It lacks the map if the coordinator does not answer in time.
+func (g *Group) runningSync(cells int) *status.SyncStatus {
+	shown := g.coordinator.Session()
+	if shown == nil || shown.Finished {
+		return nil
 	}
-	return status.PhaseOnline
-}
-
-// detail returns what this node waits for in its phase.
-func (g *Group) detail(s *status.Status, raft *raftView) string {
-	switch s.Phase {
-	case status.PhaseReplaying:
-		if s.Stalled {
-			return fmt.Sprintf("at index %d, the database has taken no write for more than %v", s.Applied, stallTime)
-		}
-		return fmt.Sprintf("replaying %d of %d", s.Applied, s.Replay.Of)
-	case status.PhaseRepairing:
-		return fmt.Sprintf("%d damaged blocks are missing, from index %d on: fetching them from peers", s.Missing, s.Whole+1)
-	case status.PhaseJoining:
-		switch {
-		case raft.founding != "":
-			return raft.founding
-		case len(s.Bonds) == 0:
-			return "" // the network knows why
-		case s.NoQuorum != nil:
-			return s.NoQuorum.String()
-		case raft.refusal != "":
-			return "the group refuses to add this node: " + raft.refusal
-		case s.Open:
-			return "asking to be added to the group"
-		case s.Log.IsZero() && !g.cfg.FromList && !g.network.HearsLog():
-			return "no node that this node reaches has the group yet: if the group is new, start one node with --found (Found)"
-		case !g.introduced():
-			return "this node has found " + codec.ShortPeers(s.Bonds) + ", but no member that it was told to join. " +
-				"It joins in a few seconds if the nodes that it has found have the same log"
-		}
-		return "asking peers what they have"
-	case status.PhaseOnline:
-		switch {
-		case s.NoQuorum != nil:
-			return "no quorum: writes and strong reads wait"
-		case s.Leader == "":
-			return "no leader: writes and strong reads wait"
-		}
+	if cells <= 0 {
+		return shown
 	}
-	return ""
-}
-
-// status returns how far replay is on its way to the commit index.
-func (v *replayView) status(committed codec.Index, now time.Time) *status.ReplayStatus {
-	s := &status.ReplayStatus{Index: v.applied, Of: max(v.target, committed), Left: -1}
-	if !v.started.IsZero() {
-		s.PerSec, s.Elapsed = v.perSec, now.Sub(v.started)
-	}
-	if s.PerSec > 0 {
-		s.Left = time.Duration(float64(s.Of-s.Index) / s.PerSec * float64(time.Second))
+	ctx, cancel := context.WithTimeout(g.ctx, drawingTime)
+	defer cancel()
+	s, err := await(ctx, g, func(done func(*status.SyncStatus)) {
+		g.send(&g.coordinator.Address, coordinator.Draw{Cells: cells, Done: done})
+	})
+	if err != nil {
+		return shown
 	}
 	return s
 }
@@ -182,16 +121,54 @@ func (v *replayView) status(committed codec.Index, now time.Time) *status.Replay
 // Role returns the role of this node in the group, or 0 if it is not a member.
 func (g *Group) Role() codec.Role {
 	if v := g.view(); v != nil {
-		return v.role
+		return v.Role
 	}
 	return 0
 }
 
-func isDone(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
+// roleOf returns the role of a peer according to the applied configuration, or 0 if it is not a member.
+func (g *Group) roleOf(p codec.PeerID) codec.Role {
+	if v := g.view(); v != nil {
+		m, _ := v.Config.ByPeer(p)
+		return m.Role
 	}
+	return 0
+}
+
+// Restricted reports whether the group is restricted, as far as this node knows.
+func (g *Group) Restricted() bool {
+	v := g.view()
+	return v != nil && v.Rights.Restricted
+}
+
+// RightOf returns what a peer may do in the group. It is 0 for a peer that is no member of a restricted group.
+func (g *Group) RightOf(peer codec.PeerID) codec.Right {
+	if v := g.view(); v != nil {
+		return v.Rights.RightOf(peer)
+	}
+	return codec.RightOperate
+}
+
+// Invited reports whether a peer may join the restricted group, or is a member.
+func (g *Group) Invited(peer codec.PeerID) bool {
+	v := g.view()
+	return v != nil && g.invitees.RightOf(g.cfg.Scheduler.Now(), v.Rights, peer) != 0
+}
+
+// Denied returns a *DeniedError if this node may not send a message of a type. It returns nil before the node is a member.
+func (g *Group) Denied(t codec.FrameType) error {
+	if g.Role() == 0 {
+		return nil
+	}
+	return g.denied(g.cfg.Self, t)
+}
+
+// denied returns a *DeniedError if a peer may not send a message of a type.
+func (g *Group) denied(from codec.PeerID, t codec.FrameType) error {
+	if v := g.view(); v != nil {
+		if d := g.invitees.Denied(g.cfg.Scheduler.Now(), v.Rights, from, t); d != nil {
+			return (*DeniedError)(d)
+		}
+	}
+	return nil
 }

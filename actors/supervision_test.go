@@ -1,13 +1,16 @@
 package actors
 
 import (
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/actors/fetch"
+	"github.com/logmesh/logmesh/actors/internal/actor"
+	"github.com/logmesh/logmesh/actors/internal/actortest"
+	"github.com/logmesh/logmesh/actors/raft/saver"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/ledger"
 	"github.com/logmesh/logmesh/internal/engine/state"
@@ -26,76 +29,44 @@ func (x *lone) stopsWith(target any) {
 	require.Contains(x.t, x.logs.String(), "stack=")
 }
 
-// actor returns the address of an actor.
-func (x *lone) actor(name string) *address {
-	all := x.system.actors()
-	return all[slices.IndexFunc(all, func(a *address) bool { return a.name == name })]
-}
-
 // A panic in any actor except a fetcher stops the group on this node. The error names
 // the actor and the place. No actor restarts.
 func TestActorPanics(t *testing.T) {
-	for name, c := range map[string]struct {
-		m     any
-		where string
-	}{
-		"consensus":   {tick{}, "raftActor"},
-		"coordinator": {offered{}, "coordinator"},
-		"storer":      {release{}, "storer"},
-		"provider":    {sessionFrame{}, "provider"},
-		"replay":      {waitApplied{}, "replayer"},
+	for name, where := range map[string]string{
+		"consensus": "raftActor", "coordinator": "coordinator", "storer": "storer", "provider": "provider", "replay": "replayer", "saver": "saver",
 	} {
 		t.Run(name, func(t *testing.T) {
-			silence(t, func() {
+			actortest.Silence(t, func() {
 				synctest.Test(t, func(t *testing.T) {
-					x := newLone(t, true, &fakeNetwork{})
+					x := newLone(t, true, &actortest.Network{})
 					x.execute("fine")
 					begun := time.Now()
-					x.actor(name).send(c.m)
-					var p *PanicError
+					at := map[string]*actor.Address{
+						"consensus": &x.raft.Address, "coordinator": &x.coordinator.Address, "storer": &x.storer,
+						"provider": &x.provider.Address, "replay": &x.replay.Address, "saver": &x.saver,
+					}[name]
+					at.Send(actor.Callback{}) // without a function
+					at.Send(saver.Save{})
+					var p *actor.PanicError
 					x.stopsWith(&p)
 					require.Equal(t, name, p.Actor)
-					require.Contains(t, string(p.Stack), c.where)
+					require.Contains(t, string(p.Stack), where)
 					require.Less(t, time.Since(begun), time.Second)
-					require.Empty(t, x.system.actors())
-					require.Equal(t, 1, x.state.applied())
+					require.Empty(t, x.system.Waiting())
+					require.Equal(t, 1, x.state.Applied())
 				})
 			})
 		})
 	}
 }
 
-// The actor library never writes to the console. Its warnings go to the given logger,
-// and lower levels are dropped.
-func TestLibraryIsQuiet(t *testing.T) {
-	silence(t, func() {
-		synctest.Test(t, func(t *testing.T) {
-			var logs logLines
-			s := newSystem(logs.logger(), goroutines{})
-			pid := spawn(s, &env{}, &inbox{})
-			stopActor(t, pid)
-			for range 10 {
-				pid.send("to nobody")
-			}
-			s.library.Root.RequestFuture(pid.pid, "to nobody", time.Second)
-			require.Empty(t, logs.String())
-			s.library.Logger().Info("chatter")
-			s.library.Logger().Warn("trouble", "with", "something")
-			require.NotContains(t, logs.String(), "chatter")
-			require.Contains(t, logs.String(), "level=WARN msg=trouble with=something")
-			s.library.Shutdown()
-			time.Sleep(2 * time.Second)
-		})
-	})
-}
-
 // A ledger that fails stops the group.
 func TestFailedWriteStopsGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newLone(t, true, &fakeNetwork{})
+		x := newLone(t, true, &actortest.Network{})
 		x.execute("fine")
 		require.NoError(t, x.cfg.Ledger.(*ledger.Ledger).Close())
-		call, err := x.Begin(echo("lost"))
+		call, err := x.Begin(actortest.Echo("lost"))
 		if err == nil {
 			var o state.Outcome
 			o, _, err = x.Await(x.context(), call)
@@ -111,7 +82,7 @@ func TestFailedWriteStopsGroup(t *testing.T) {
 // A joiner adopts the log id that a bootstrap peer states, and ignores other peers.
 func TestLogIDIsLearnt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newLone(t, false, &fakeNetwork{})
+		x := newLone(t, false, &actortest.Network{})
 		x.Bonded("stranger", codec.LogID{1}, false)
 		require.True(t, x.Status().Log.IsZero())
 		x.Bonded("listed", codec.LogID{}, true)
@@ -121,5 +92,30 @@ func TestLogIDIsLearnt(t *testing.T) {
 		x.Bonded("listed too", codec.LogID{3}, true)
 		require.Equal(t, codec.LogID{2}, x.Status().Log)
 		require.NoError(t, x.Err())
+	})
+}
+
+// The length of a mailbox is available as long as its actor runs.
+func TestMailboxes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newLone(t, true, &actortest.Network{})
+		x.execute("fine")
+		synctest.Wait()
+		names := []string{"consensus", "coordinator", "provider", "replay", "saver", "storer"}
+		have := x.Counts().Mailboxes
+		for _, name := range names {
+			n, ok := have[name]
+			require.True(t, ok, name)
+			require.Zero(t, n, name)
+		}
+		blocked := make(chan struct{})
+		for range 3 {
+			x.coordinator.Send(fetch.Offered{Done: func() { <-blocked }})
+		}
+		synctest.Wait()
+		require.Equal(t, 2, x.Counts().Mailboxes["coordinator"])
+		close(blocked)
+		synctest.Wait()
+		require.Zero(t, x.Counts().Mailboxes["coordinator"])
 	})
 }

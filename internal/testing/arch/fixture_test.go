@@ -37,7 +37,7 @@ var fixtures = []struct {
 	{"libp2p outside", "actors/x.go", `import "github.com/libp2p/go-libp2p/core/peer"`, "known to package p2p only"},
 	{"libp2p in a test outside", "actors/x_test.go", `import "github.com/libp2p/go-libp2p/x/simlibp2p"`, "known to package p2p only"},
 	{"multiaddr outside", "x.go", `import "github.com/multiformats/go-multiaddr"`, "known to package p2p only"},
-	{"protoactor outside", "p2p/x.go", `import "github.com/asynkron/protoactor-go/actor"`, "known to package actors only"},
+	{"protoactor outside", "p2p/x.go", `import "github.com/asynkron/protoactor-go/actor"`, "known to package actors/internal/actor only"},
 	{"Raft outside", "actors/x.go", `import "go.etcd.io/raft/v3/raftpb"`, "known to package internal/engine/consensus only"},
 	{"Pebble outside", "actors/x.go", `import "github.com/cockroachdb/pebble/v2/vfs"`, "known to package internal/engine/ledger only"},
 	{"Pebble's database in a test outside", "actors/x_test.go", `import "github.com/cockroachdb/pebble/v2"`, "known to package internal/engine/ledger only"},

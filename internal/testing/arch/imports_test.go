@@ -51,22 +51,31 @@ var layers = []layer{
 		"codec", "internal/engine/access", "internal/engine/database", "internal/engine/datadir",
 		"internal/engine/consensus", "internal/engine/ledger", "internal/engine/openfiles", "internal/engine/state/...",
 	}},
-	{"actors", []string{
-		"codec", "status", "internal/engine/access", "internal/engine/memory", "internal/engine/state",
-		"internal/engine/groupdir", "internal/engine/ledger", "internal/engine/consensus", "internal/engine/catchup",
-	}},
+	{"internal/engine/membership", []string{"codec", "internal/engine/access", "internal/engine/consensus", "internal/engine/state"}},
+	{"internal/engine/clientsession", []string{"codec", "internal/engine/memory", "internal/engine/state"}},
+	{"actors/internal/stream", []string{"codec"}},
+	{"actors/internal/actor", actorMay()},
+	{"actors/internal/actortest", actorMay()},
+	{"actors/fetch", actorMay()},
+	{"actors/provider", actorMay()},
+	{"actors/replay", actorMay("actors/provider")},
+	{"actors/storer", actorMay("actors/replay")},
+	{"actors/coordinator", actorMay("actors/fetch", "actors/replay", "actors/storer")},
+	{"actors/raft/saver", actorMay()},
+	{"actors/raft", actorMay("actors/coordinator", "actors/provider", "actors/raft/saver", "actors/replay", "internal/engine/membership")},
+	{"actors", actorMay("actors/...", "internal/engine/membership")},
 	{"p2p", []string{"internal/engine/version", "codec", "status", "mesh", "internal/engine/errno", "internal/engine/openfiles", "internal/engine/pipe", "internal/engine/text"}},
 	{"p2p/p2ptest", []string{"codec", "p2p"}},
 	{"p2p/p2ptest/plain", []string{"codec", "p2p/p2ptest"}},
 	{"dht", []string{"p2p"}},
-	{"internal/ops/metrics", []string{"internal/engine/version", "codec", "status", "internal/engine/catchup", "internal/engine/ledger", "actors", "p2p"}},
+	{"internal/ops/metrics", []string{"internal/engine/version", "codec", "status", "internal/engine/catchup", "internal/engine/ledger", "actors/...", "p2p"}},
 	{"internal/ops/addrs", []string{"codec", "status"}},
 	{"internal/ops/alerts", []string{"codec", "status", "p2p", "internal/ops/addrs"}},
 	{"internal/ops/backups", []string{"codec", "status", "internal/engine/database", "internal/engine/groupdir"}},
 	{"internal/testing/seam", []string{"internal/engine/ledger", "internal/engine/state", "p2p"}},
 	{".", []string{
 		"codec", "status", "machine", "mesh", "internal/engine/access", "internal/engine/state", "internal/engine/groupdir",
-		"internal/engine/ledger", "internal/engine/consensus", "actors", "p2p",
+		"internal/engine/ledger", "internal/engine/consensus", "actors/...", "p2p",
 		"internal/ops/alerts", "internal/ops/backups", "internal/ops/tables", "internal/testing/seam",
 		"internal/ops/metrics", "internal/ops/secret", "internal/engine/text", "internal/engine/database",
 		"internal/engine/datadir",
@@ -87,7 +96,7 @@ var layers = []layer{
 	}},
 	{"internal/testing/sim", []string{
 		"codec", "internal/engine/access", "internal/engine/state", "internal/engine/consensus", "internal/engine/catchup",
-		"internal/engine/groupdir", "internal/engine/ledger", "internal/testing/sim/disk", "actors",
+		"internal/engine/groupdir", "internal/engine/ledger", "internal/testing/sim/disk", "actors/...",
 	}},
 	{"internal/testing/sim/disk", []string{"codec", "internal/engine/ledger"}},
 	{"internal/ops/bench/stage", nil},
@@ -115,6 +124,13 @@ var layers = []layer{
 	{"cmd/...", []string{"internal/ops/cli"}},
 	{"testnet/...", []string{"..."}},
 	{"bench/...", []string{"..."}},
+}
+
+// actorMay returns what the package of an actor may import: the packages of the actors whose messages it sends or
+// receives, and what all actors may.
+func actorMay(more ...string) []string {
+	return append(more, "codec", "status", "actors/internal/...", "internal/engine/catchup", "internal/engine/clientsession",
+		"internal/engine/consensus", "internal/engine/groupdir", "internal/engine/ledger", "internal/engine/memory", "internal/engine/state")
 }
 
 // testsMay has more packages that test files may import: machines for tests, and
@@ -158,6 +174,9 @@ func importDirection(s source) []string {
 		if within(dir, layers[i].may...) || s.isTest() && within(dir, append(testsMay, s.dir()+"/...")...) {
 			continue
 		}
+		if s.isTest() && within(s.dir(), "actors/...") && within(dir, "actors/...", "internal/engine/access") {
+			continue
+		}
 		if s.isTest() && s.dir() == "dht" && within(dir, dhtTestsMay...) {
 			continue
 		}
@@ -192,7 +211,7 @@ var rooms = []room{
 	{library: "github.com/libp2p/", dir: "p2p", also: append([]string{"docs"}, dhtDirs...), instead: "use what package p2p offers; addresses and peer ids are strings elsewhere"},
 	{library: "github.com/multiformats/", dir: "p2p", also: dhtDirs, instead: "let package p2p parse addresses; they are strings elsewhere"},
 	{library: "github.com/chromedp/", dir: "internal/ops/web/webtest", instead: "drive the browser by package webtest"},
-	{library: "github.com/asynkron/protoactor-go", dir: "actors", instead: "send through what package actors offers"},
+	{library: "github.com/asynkron/protoactor-go", dir: "actors/internal/actor", instead: "send through what package actor offers"},
 	{library: "go.etcd.io/raft/", dir: "internal/engine/consensus", instead: "use codec's entries, cursors and hard state, and bytes for messages"},
 	{
 		library: "github.com/cockroachdb/pebble", dir: "internal/engine/ledger", instead: "use the ledger's methods",

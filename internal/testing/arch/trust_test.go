@@ -34,7 +34,7 @@ func TestTrustTable(t *testing.T) {
 			messages = append(messages, frameMessages(s.file)...)
 		case "internal/engine/consensus":
 			messages = append(messages, admittedMessages(s.file)...)
-		case "actors":
+		case "internal/engine/membership":
 			for message, right := range neededRights(s.file) {
 				if rights[message] != right {
 					t.Errorf("docs/trust.md says that %s needs the right %q, and the code says %q", message, rights[message], right)

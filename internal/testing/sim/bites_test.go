@@ -35,7 +35,7 @@ var mistakes = []mistake{
 		"		d.port.Save(&r)\n", "		if MISTAKE {\n			d.send(r.After)\n		}\n		d.port.Save(&r)\n", 50,
 	},
 	{
-		"a command is done when a leader has accepted it", "actors/client.go",
+		"a command is done when a leader has accepted it", "internal/engine/clientsession/client.go",
 		"		call.flying = false\n", "		call.flying = false\n		if MISTAKE && i < accepted && c.remove(call) {\n			c.end(call, state.Outcome{Index: 1, Answer: []byte{0}})\n		}\n", 10,
 	},
 	{
@@ -55,26 +55,26 @@ var mistakes = []mistake{
 		"m.Role == codec.RoleVoter || c.active(id) ||", "m.Role == codec.RoleVoter && !MISTAKE || c.active(id) ||", 200,
 	},
 	{
-		"each node of a list founds the group", "actors/founding.go",
+		"each node of a list founds the group", "actors/raft/founding.go",
 		"		case i == 0 && c.Peer != \"\" && !c.Self, i > 0 && c.Self:\n",
 		"		case !MISTAKE && (i == 0 && c.Peer != \"\" && !c.Self || i > 0 && c.Self):\n", 500,
 	},
 	{
-		"the first node of a list does not wait for the others", "actors/founding.go",
+		"the first node of a list does not wait for the others", "actors/raft/founding.go",
 		"	if len(away) > 0 {\n", "	if len(away) > 0 && !MISTAKE {\n", 500,
 	},
 	{
-		"the first node of a list does not wait for the others", "actors/founding.go",
-		"may && now.Before(r.foundAfter)", "may && !MISTAKE && now.Before(r.foundAfter)", 500,
+		"the first node of a list does not wait for the others", "actors/raft/founding.go",
+		"may && now.Before(f.foundAfter)", "may && !MISTAKE && now.Before(f.foundAfter)", 500,
 	},
 	{
-		"a removed node keeps its rights", "actors/access.go",
-		"	case err == nil:\n		return a, true\n", "	case err == nil || MISTAKE:\n		return a, true\n", 1000,
+		"a removed node keeps its rights", "internal/engine/membership/rights.go",
+		"	case denial == nil:\n", "	case denial == nil || MISTAKE:\n", 1000,
 	},
 	{
 		"the rows decide whose Raft messages count", "actors/handler.go",
-		"		if at, gone := removedFrom(v.Config, open.From, m); gone {\n",
-		"		if MISTAKE && v.rights.Restricted && g.guests.entry(from).refusal != \"\" {\n			done()\n			return nil\n		}\n		if at, gone := removedFrom(v.Config, open.From, m); gone {\n", 100,
+		"		if at, gone := membership.RemovedFrom(v.Config, open.From, m); gone {\n",
+		"		if MISTAKE && v.Rights.Restricted && h.g.invitees.Refusal(h.g.cfg.Scheduler.Now(), from) != \"\" {\n			done()\n			return nil\n		}\n		if at, gone := membership.RemovedFrom(v.Config, open.From, m); gone {\n", 100,
 	},
 	{
 		"a voter is cut off before its removal is committed", "internal/engine/consensus/core.go",
@@ -93,11 +93,11 @@ var mistakes = []mistake{
 		"	if w.Op == OpClear {\n", "	if w.Op == OpClear && !MISTAKE {\n", 200,
 	},
 	{
-		"a removed node may catch up", "actors/provider.go",
-		"	if !p.may(m.peer) {\n", "	if !p.may(m.peer) && !MISTAKE {\n", 200,
+		"a removed node may catch up", "actors/provider/provider.go",
+		"	if !p.cfg.MayFetch(m.Peer) {\n", "	if !p.cfg.MayFetch(m.Peer) && !MISTAKE {\n", 200,
 	},
 	{
-		"a reader may write", "actors/guests.go",
+		"a reader may write", "internal/engine/membership/rights.go",
 		"	if has < need {\n", "	if has < need && !(MISTAKE && has != 0 && need == codec.RightWrite) {\n", 200,
 	},
 	{
@@ -110,39 +110,39 @@ var mistakes = []mistake{
 		"		if st := d.core.Status(); MISTAKE && st.Lead {\n			reply(codec.Answer{Status: codec.CallOK, Index: st.Commit})\n			return\n		}\n		d.readIndex(reply)\n", 1000,
 	},
 	{
-		"a read does not wait for its index", "actors/replay.go",
-		"	if w.at <= r.state.Seen().Index {\n", "	if w.at <= r.state.Seen().Index || MISTAKE {\n", 10,
+		"a read does not wait for its index", "actors/replay/replay.go",
+		"	if w.At <= r.state.Seen().Index {\n", "	if w.At <= r.state.Seen().Index || MISTAKE {\n", 10,
 	},
 	{
-		"a read does not wait for what is written in the background", "actors/replay.go",
+		"a read does not wait for what is written in the background", "actors/replay/replay.go",
 		"	applied := r.state.Seen().Index\n", "	applied := r.state.Seen().Index\n	if MISTAKE {\n		applied = r.applied()\n	}\n", 300,
 	},
 	{
-		"blocks are not proved", "actors/session.go",
-		"plan.Prove = plan.Session, !w.repair", "plan.Prove = plan.Session, !w.repair && !MISTAKE", 300,
+		"blocks are not proved", "actors/coordinator/session.go",
+		"plan.Prove = plan.Session, w.Repair == nil", "plan.Prove = plan.Session, w.Repair == nil && !MISTAKE", 300,
 	},
 	{
-		"the word of one member that does not vote decides what is fetched", "actors/agree.go",
+		"the word of one member that does not vote decides what is fetched", "actors/coordinator/agree.go",
 		"	s.votersAt, s.members = config.Index, config.Members\n	agree := catchup.NewAgreement(",
-		"	if last := config.Members[len(config.Members)-1]; MISTAKE && last.Role != codec.RoleVoter && last.Peer != c.self {\n		voters = []codec.PeerID{last.Peer}\n	}\n	s.votersAt, s.members = config.Index, config.Members\n	agree := catchup.NewAgreement(", 300,
+		"	if last := config.Members[len(config.Members)-1]; MISTAKE && last.Role != codec.RoleVoter && last.Peer != c.Self {\n		voters = []codec.PeerID{last.Peer}\n	}\n	s.votersAt, s.members = config.Index, config.Members\n	agree := catchup.NewAgreement(", 300,
 	},
 	{
 		"a repeated request is executed again", "internal/engine/state/executor.go",
 		"		case s.ended(c.Seq) || ", "		case s.ended(c.Seq) && !MISTAKE || ", 1000,
 	},
 	{
-		"a repeated command gets a new number", "actors/client.go",
+		"a repeated command gets a new number", "internal/engine/clientsession/client.go",
 		"		if call == nil || !call.due(now) {\n			continue\n		}\n",
 		"		if call == nil || !call.due(now) {\n			continue\n		}\n		if MISTAKE && call.maybe {\n			delete(c.pending, seq)\n			call.seq, call.maybe = c.next, false\n			c.pending[c.next] = call\n			c.next++\n			continue\n		}\n", 50,
 	},
 	{
-		"entries that come again are applied again", "actors/replay.go",
+		"entries that come again are applied again", "actors/replay/replay.go",
 		"	if len(entries) > 0 {\n		r.apply(entries)\n", "	if len(entries) > 0 {\n		if MISTAKE && n > 0 {\n			r.apply(entries)\n		}\n		r.apply(entries)\n", 200,
 	},
 	{
-		"an entry is left out", "actors/replay.go",
+		"an entry is left out", "actors/replay/replay.go",
 		"func (r *replayer) apply(entries []codec.Entry) {\n",
-		"func (r *replayer) apply(entries []codec.Entry) {\n	if MISTAKE && r.sched.Now().UnixNano()%50 == 0 {\n		entries = slices.Clone(entries)\n		entries[0].Kind, entries[0].Data = codec.KindNoop, nil\n	}\n", 20,
+		"func (r *replayer) apply(entries []codec.Entry) {\n	if MISTAKE && r.Sched.Now().UnixNano()%50 == 0 {\n		entries = slices.Clone(entries)\n		entries[0].Kind, entries[0].Data = codec.KindNoop, nil\n	}\n", 20,
 	},
 	{
 		"entries take effect on any state", "internal/engine/state/apply.go",
@@ -174,17 +174,17 @@ var mistakes = []mistake{
 		"		if MISTAKE {\n			_ = store.Commit(c.writes[len(c.writes)-1:])\n		}\n		c.err = store.Commit(c.writes)\n", 100,
 	},
 	{
-		"a lease ends without a word to its peer", "actors/fetcher.go",
+		"a lease ends without a word to its peer", "actors/fetch/fetch.go",
 		"	f.write(&codec.Cancel{Lease: lease})\n",
-		"	if MISTAKE {\n		f.coordinator.send(catchup.LeaseEnded{Peer: f.peer, End: codec.End{Lease: lease, Reason: codec.EndCancelled}})\n		f.end()\n		return\n	}\n	f.write(&codec.Cancel{Lease: lease})\n", 300,
+		"	if MISTAKE {\n		f.cfg.Coordinator.Send(catchup.LeaseEnded{Peer: f.cfg.Peer, End: codec.End{Lease: lease, Reason: codec.EndCancelled}})\n		f.end()\n		return\n	}\n	f.write(&codec.Cancel{Lease: lease})\n", 300,
 	},
 	{
-		"a snapshot is taken over that the ledger has not reached", "actors/raftsync.go",
-		"	if r.ledger.HeadCursor().Index < held.Cursor.Index {\n", "	if r.ledger.HeadCursor().Index < held.Cursor.Index && !MISTAKE {\n", 100,
+		"a snapshot is taken over that the ledger has not reached", "actors/raft/phase.go",
+		"	if r.Ledger.HeadCursor().Index < held.Cursor.Index {\n", "	if r.Ledger.HeadCursor().Index < held.Cursor.Index && !MISTAKE {\n", 100,
 	},
 	{
-		"entries are deleted that the rows still need", "actors/prune.go",
-		"r.ledger.Prune(uint64(keep), durable) }", "r.ledger.Prune(map[bool]uint64{false: uint64(keep)}[MISTAKE], map[bool]codec.Index{false: durable, true: 1 << 40}[MISTAKE]) }", 500,
+		"entries are deleted that the rows still need", "actors/replay/prune.go",
+		"r.Ledger.Prune(uint64(keep), durable) }", "r.Ledger.Prune(map[bool]uint64{false: uint64(keep)}[MISTAKE], map[bool]codec.Index{false: durable, true: 1 << 40}[MISTAKE]) }", 500,
 	},
 	{
 		"the log does not continue a state that was fetched", "internal/engine/groupdir/origin.go",

@@ -224,7 +224,7 @@ func (m *member) askToReturn() {
 		again()
 		return
 	}
-	leader.group.Ask(m.peer, &codec.Return{RaftID: m.ledger.RaftID()}, func(a codec.Answer) {
+	leader.group.Handler().Ask(m.peer, &codec.Return{RaftID: m.ledger.RaftID()}, func(a codec.Answer) {
 		switch a.Status {
 		case codec.CallOK:
 			m.w.reached["return after a removal"]++
@@ -285,5 +285,5 @@ func (m *member) leave() {
 		p.Call(leader.peer, q, 5*time.Second, answered)
 		return
 	}
-	p.group.Ask(m.peer, q, func(a codec.Answer) { p.after(0, func() { answered(a, nil) }) })
+	p.group.Handler().Ask(m.peer, q, func(a codec.Answer) { p.after(0, func() { answered(a, nil) }) })
 }

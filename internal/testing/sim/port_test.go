@@ -72,7 +72,7 @@ func (p *process) Broadcast(q codec.AvailabilityRequest) error {
 				var q codec.AvailabilityRequest
 				p.m.w.decode(data, &q)
 				if other.bonds[p.m.peer] {
-					other.group.AvailabilityAsked(q)
+					other.group.Handler().AvailabilityAsked(q)
 				}
 			})
 		}
@@ -87,7 +87,7 @@ func (p *process) Reply(to codec.PeerID, r codec.AvailabilityReply, _ time.Durat
 	p.m.w.net.datagram(p.m, p.m.w.byPeer[to], func(other *process) {
 		var r codec.AvailabilityReply
 		p.m.w.decode(data, &r)
-		other.group.AvailabilityReplied(p.m.peer, r)
+		other.group.Handler().AvailabilityReplied(p.m.peer, r)
 	})
 	p.after(0, func() { done(nil) })
 }
@@ -108,10 +108,10 @@ func (p *process) SendRaft(to codec.PeerID, from, id codec.RaftID, m codec.Messa
 		other.heard[p.m] = w.time.now
 		in := fresh(m)
 		w.decode(data, in)
-		for _, answer := range other.group.TakeRaft(p.m.peer, open, in, func() {}) {
+		for _, answer := range other.group.Handler().TakeRaft(p.m.peer, open, in, func() {}) {
 			w.net.datagram(other.m, p.m, func(now *process) {
 				if now == p {
-					p.group.RaftAnswered(to, answer)
+					p.group.Handler().RaftAnswered(to, answer)
 				}
 			})
 		}
@@ -146,7 +146,7 @@ func (p *process) Call(peer codec.PeerID, q codec.Message, timeout time.Duration
 		w.decode(data, q)
 		_, write := q.(*codec.Propose)
 		stranger := write && other.refuses(p.m)
-		other.group.Ask(p.m.peer, q, func(a codec.Answer) {
+		other.group.Handler().Ask(p.m.peer, q, func(a codec.Answer) {
 			if stranger && a.Status == codec.CallOK {
 				w.violate("a removed node writes", "member %d, through member %d", p.m.number, to.number)
 			}

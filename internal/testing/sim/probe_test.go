@@ -40,7 +40,7 @@ func (p *process) probeMember(m *member) {
 		return
 	}
 	ask := func(q codec.Message, need codec.Right) {
-		p.group.Ask(m.peer, q, func(a codec.Answer) {
+		p.group.Handler().Ask(m.peer, q, func(a codec.Answer) {
 			if a.Status == codec.CallOK && !m.granted(need, s.ConfigIndex) {
 				w.violate("a member exceeds its right", "member %d may %v, and member %d accepts its %T", m.number, has, p.m.number, q)
 			}
@@ -103,7 +103,7 @@ func (p *process) probeStranger(m *member, present *codec.Present) {
 	last := m.w.decided.entries[len(m.w.decided.entries)-1]
 	join := &codec.Join{RaftID: codec.RaftIDOf(m.peer, [16]byte{0xff}), Role: codec.RoleObserver, Cursor: last.Cursor()}
 	for _, q := range []codec.Message{present, join, &codec.ReadIndex{}, &codec.Propose{}, &codec.Members{}} {
-		p.group.Ask(m.peer, q, func(a codec.Answer) {
+		p.group.Handler().Ask(m.peer, q, func(a codec.Answer) {
 			_, public := q.(*codec.Members) // a node learns of its removal from the answer
 			grants := slices.ContainsFunc(a.Config.Members, func(x codec.Member) bool { return x.Grant != codec.Grant{} })
 			if grants || a.Status == codec.CallOK && !public {
@@ -111,7 +111,7 @@ func (p *process) probeStranger(m *member, present *codec.Present) {
 			}
 		})
 	}
-	p.group.Serve(m.peer, probeConn{p, m})
+	p.group.Handler().Serve(m.peer, probeConn{p, m})
 }
 
 // probeConn is a sync stream of an expelled node. The provider must close it unused.
@@ -132,7 +132,9 @@ func (c probeConn) Close() {
 	if c.m.expelled != nil {
 		c.m.w.reached["expelled node refused"]++
 		c.p.barred[c.m] = true
-		c.p.after(0, func() { c.p.group.AvailabilityAsked(codec.AvailabilityRequest{Requester: c.m.peer, Nonce: 1}) })
+		c.p.after(0, func() {
+			c.p.group.Handler().AvailabilityAsked(codec.AvailabilityRequest{Requester: c.m.peer, Nonce: 1})
+		})
 	}
 }
 

@@ -7,8 +7,11 @@ import (
 	"time"
 
 	"github.com/logmesh/logmesh/actors"
+	"github.com/logmesh/logmesh/actors/coordinator"
+	"github.com/logmesh/logmesh/actors/raft"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/catchup"
+	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
@@ -43,9 +46,9 @@ func newProcess(m *member) *process {
 	s := &m.w.scenario
 	p.group = actors.New(actors.Config{
 		Self: m.peer, Group: group, Ledger: p.ledger, State: p.state, Procedures: procedures, Role: m.wish, Addrs: func() []string { return nil },
-		FromList: m.configured() && m.empty(), Voters: s.Voters, Ephemeral: s.Ephemeral>>m.number&1 == 1, Absence: s.Absence, Invitation: m.invitation(),
-		ServeRate: m.serveRate, Uncompressed: true, ReplaceDead: s.ReplaceDead, HeartbeatTicks: s.Heartbeat,
-		HorizonBlocks: s.Horizon, Window: s.Window, KeepLog: s.KeepLog, Bulk: 4, Prepare: s.Prepare,
+		FromList: m.configured() && m.empty(), Voters: s.Voters, Ephemeral: s.Ephemeral>>m.number&1 == 1, Invitation: m.invitation(),
+		ServeRate: m.serveRate, Uncompressed: true, Window: s.Window, KeepLog: s.KeepLog, Bulk: 4, Prepare: s.Prepare,
+		Raft:      consensus.Config{ReplaceDead: s.ReplaceDead, Absence: s.Absence, HeartbeatTicks: s.Heartbeat, HorizonBlocks: s.Horizon},
 		Scheduler: p, Random: p.random, OnNews: p.told, Logger: slog.New(logChecker{p}),
 	})
 	return p
@@ -136,16 +139,16 @@ func (p *process) End(err error, _ func()) {
 }
 
 // told handles the news of the group.
-func (p *process) told(n actors.News) {
+func (p *process) told(n any) {
 	m, w := p.m, p.m.w
 	switch n := n.(type) {
-	case actors.LeaderIs:
+	case raft.LeaderIs:
 		if n.Peer == m.peer {
 			w.leads(m, n.Term)
 		}
-	case actors.PeerDropped:
+	case coordinator.PeerDropped:
 		w.distrusted(m, w.byPeer[n.Peer], n.Err)
-	case actors.SyncEnded:
+	case coordinator.SyncEnded:
 		w.note('s', uint64(m.number), n.Status.Done, m.ledger.Head().Blocks)
 		if n.Err != nil {
 			w.reached["failed session"]++
@@ -160,12 +163,12 @@ func (p *process) told(n actors.News) {
 func (p *process) bonded(other *member) {
 	p.bonds[other.peer], p.met[other.peer] = true, true
 	p.hearsLog = p.hearsLog || !other.ledger.LogID().IsZero()
-	p.group.Bonded(other.peer, other.ledger.LogID(), other.wish != codec.RoleObserver)
+	p.group.Handler().Bonded(other.peer, other.ledger.LogID(), other.wish != codec.RoleObserver)
 }
 
 func (p *process) unbonded(other *member) {
 	delete(p.bonds, other.peer)
-	p.group.Unbonded(other.peer)
+	p.group.Handler().Unbonded(other.peer)
 }
 
 // logChecker is the slog.Handler of a member. Some warnings are violations here, because only

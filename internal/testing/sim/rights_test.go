@@ -32,7 +32,7 @@ func (w *World) ask(q codec.Message, done func(codec.Answer)) {
 			again()
 		}
 	})
-	p.group.Ask(m.peer, q, func(a codec.Answer) {
+	p.group.Handler().Ask(m.peer, q, func(a codec.Answer) {
 		p.after(0, func() {
 			if over {
 				return

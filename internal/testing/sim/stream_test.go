@@ -48,7 +48,7 @@ func (n *network) open(from *process, to *member) *stream {
 	accept.started = true // for the opening itself
 	s.ends[0].carry(0, func() {
 		accept.started = false
-		if !accept.p.group.Serve(from.m.peer, accept) {
+		if !accept.p.group.Handler().Serve(from.m.peer, accept) {
 			s.reset()
 		}
 	})

@@ -1,0 +1,83 @@
+package actors
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/logmesh/logmesh/actors/internal/actor"
+	"github.com/logmesh/logmesh/actors/raft"
+	"github.com/logmesh/logmesh/codec"
+)
+
+// noLeaderPause is the time before a request is repeated that no leader has answered.
+const noLeaderPause = 100 * time.Millisecond
+
+var lateAnswer = codec.Answer{Status: codec.CallUnavailable, Reason: "no answer from consensus in time"}
+
+// leaderCalls sends this node's requests to the leader. A leader that was replaced may be paused or cut off, so the calls to
+// it are cancelled. Any goroutine may use it.
+type leaderCalls struct {
+	self    codec.PeerID
+	sched   actor.Scheduler
+	view    func() *raft.View
+	local   func(from codec.PeerID, m codec.Message, reply func(codec.Answer)) // Handler.Ask
+	network Port                                                               // set before view returns one
+
+	mu     sync.Mutex
+	last   int
+	cancel map[int]func() // for each call to a remote leader that has no answer yet
+}
+
+// cancelAll cancels the calls that have no answer: there is another leader, or none.
+func (l *leaderCalls) cancelAll() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(l.cancel)) { // sorted, so that simulations are reproducible
+		l.cancel[id]()
+	}
+	clear(l.cancel)
+}
+
+// ask sends a request to the leader. If this node leads, it uses no network. It calls done once, later, with an error if there
+// is no answer within timeout. It reports false if no leader is known: then nobody gets the request.
+func (l *leaderCalls) ask(m codec.Message, timeout time.Duration, done func(codec.Answer, error)) (known bool) {
+	if v := l.view(); v == nil || !v.Lead {
+		return l.askRemote(m, timeout, done)
+	}
+	var once sync.Once
+	answered := func(a codec.Answer) {
+		once.Do(func() {
+			l.sched.Go(func() {
+				if a.Status == codec.CallNotLeader {
+					l.askRemote(m, timeout, done)
+				} else {
+					done(a, nil)
+				}
+			})
+		})
+	}
+	stop := l.sched.AfterFunc(timeout, func() { answered(lateAnswer) })
+	l.local(l.self, m, func(a codec.Answer) { stop(); answered(a) })
+	return true
+}
+
+func (l *leaderCalls) askRemote(m codec.Message, timeout time.Duration, done func(codec.Answer, error)) (known bool) {
+	l.mu.Lock() // before the view is read: otherwise a change of the leader can be missed
+	defer l.mu.Unlock()
+	v := l.view()
+	if v == nil || v.Leader == "" || v.Leader == l.self {
+		l.sched.Go(func() { done(codec.Answer{Status: codec.CallNotLeader}, nil) })
+		return false
+	}
+	l.last++
+	id := l.last
+	l.cancel[id] = l.network.Call(v.Leader, m, timeout, func(a codec.Answer, err error) {
+		l.mu.Lock()
+		delete(l.cancel, id)
+		l.mu.Unlock()
+		done(a, err)
+	})
+	return true
+}

@@ -1,0 +1,149 @@
+package actors
+
+import (
+	"cmp"
+	"encoding/binary"
+	"log/slog"
+	"time"
+
+	"github.com/logmesh/logmesh/actors/coordinator"
+	"github.com/logmesh/logmesh/actors/internal/actor"
+	"github.com/logmesh/logmesh/actors/provider"
+	"github.com/logmesh/logmesh/actors/raft"
+	"github.com/logmesh/logmesh/actors/raft/saver"
+	"github.com/logmesh/logmesh/actors/replay"
+	"github.com/logmesh/logmesh/actors/storer"
+	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/clientsession"
+	"github.com/logmesh/logmesh/internal/engine/membership"
+	"github.com/logmesh/logmesh/internal/engine/state"
+)
+
+// spawn starts the actors, and introduces them to each other. Nothing happens among them until the Raft actor runs, so that
+// one comes last.
+func (g *Group) spawn() {
+	cfg := &g.cfg
+	g.system = actor.NewSystem(g.logOf("actors"), cfg.Scheduler)
+
+	g.provider.Start(g.env("provider"), provider.Config{
+		BytesPerSec: cfg.ServeRate,
+		Offer:       g.handler.offer,
+		IsMember:    func(p codec.PeerID) bool { return g.roleOf(p) != 0 },
+		MayFetch:    func(p codec.PeerID) bool { return g.denied(p, codec.TypeFetch) == nil },
+	})
+
+	cfg.State.Reports = g.client.Owns
+	executor := state.NewExecutor(cfg.State, cfg.Procedures)
+	executor.Operator = func(p codec.PeerID) (operates, restricted bool) {
+		return g.RightOf(p) == codec.RightOperate, g.Restricted()
+	}
+	g.replay.Start(g.env("replay"), replay.Config{
+		State: cfg.State, Executor: executor, Client: g.client, Raft: &g.raft.Address, Provider: &g.provider,
+		KeepLog: cfg.KeepLog, Bulk: cmp.Or(cfg.Bulk, state.BulkEntries), Prepare: cmp.Or(cfg.Prepare, coordinator.LeastLog),
+		RepairLogger: g.logOf("state"),
+	})
+
+	storer.Start(&g.storer, g.env("catchup"), &g.replay)
+
+	g.coordinator.Start(g.env("catchup"), coordinator.Config{
+		Group: cfg.Group, State: cfg.State, Storer: &g.storer, Replay: &g.replay,
+		Trust: cfg.Trust, Window: cfg.Window, Uncompressed: cfg.Uncompressed, Archive: cfg.KeepLog < 0,
+		Nonce: g.nonce, Relayed: cfg.Relayed, Took: cfg.CatchUpTook,
+		FetchFailed: func(err error) { g.logFailure("a fetcher failed", err) },
+		Diverged:    func(d coordinator.Divergence) error { return (*RootError)(&d) },
+	})
+
+	saver.Start(&g.saver, g.env("consensus"))
+
+	core := cfg.Raft
+	core.Tick = raft.TickEvery
+	g.raft.Start(g.env("consensus"), raft.Config{
+		Core: core, State: cfg.State, Role: cfg.Role, Addrs: cfg.Addrs, Archive: cfg.KeepLog < 0, Invited: cfg.Invitation != nil,
+		Start: raft.Start{FromList: cfg.FromList, Voters: cfg.Voters, Random: cfg.Random, Hold: cfg.Hold},
+		Rules: membership.NewRules(cfg.Self, cfg.Ephemeral, g.invitees), Write: g.writeRows,
+		Saver: &g.saver, Coordinator: &g.coordinator.Address, Provider: &g.provider.Address, Replay: &g.replay,
+		LeaderChanged: g.leaderChanged,
+		Removed:       func(at codec.Index, restricted bool) error { return &RemovedError{Index: at, Revoked: restricted} },
+		RepairLogger:  g.logOf("ledger"),
+	})
+}
+
+// env returns the Env of an actor, which logs as a subsystem.
+func (g *Group) env(subsystem string) actor.Env {
+	return actor.Env{
+		System: g.system, Self: g.cfg.Self, Ledger: g.cfg.Ledger, Network: g.network, Sched: g.cfg.Scheduler, Logger: g.logOf(subsystem),
+		Fail: g.fail, Announce: g.cfg.OnNews, Trusted: g.handler.isBootstrap,
+	}
+}
+
+// logOf returns the group's logger for a subsystem.
+func (g *Group) logOf(subsystem string) *slog.Logger {
+	return g.cfg.Logger.With("subsystem", subsystem)
+}
+
+func (g *Group) nonce() uint64 {
+	var b [8]byte
+	g.cfg.Random(b[:])
+	return binary.BigEndian.Uint64(b[:]) | 1 // 0 means none
+}
+
+// proposeTimeout is how long the leader may take to accept a proposal.
+const proposeTimeout = 5 * time.Second
+
+// newClient returns the client session of this node.
+func (g *Group) newClient() *clientsession.Client {
+	return clientsession.New(clientsession.Config{
+		Propose:   func(m *codec.Propose, done func(codec.Answer, error)) { g.leader.ask(m, proposeTimeout, done) },
+		HasLeader: func() bool { v := g.view(); return v != nil && v.Leader != "" },
+		Nonce: func() [codec.OpenNonce]byte {
+			var random [codec.OpenNonce / 2]byte
+			g.cfg.Random(random[:])
+			return state.Nonce(g.cfg.Self, random)
+		},
+		Refusal: func(a codec.Answer) error {
+			if a.Status == codec.CallNoQuorum {
+				return &DiskFullError{Reason: a.Reason}
+			}
+			return &RefusedError{Reason: a.Reason}
+		},
+		Took: g.cfg.CommitTook, Sched: g.cfg.Scheduler, Logger: g.logOf("consensus"),
+	})
+}
+
+// writeRows is raft.Config.Write.
+func (g *Group) writeRows(w membership.Write, done func()) (abandon func()) {
+	call, err := g.BeginThen(w, func(state.Outcome) { done() })
+	if err != nil {
+		done()
+		return func() {}
+	}
+	return func() { g.Abandon(call) }
+}
+
+// leaderChanged sends all requests without an answer to the new leader.
+func (g *Group) leaderChanged(news raft.LeaderIs) {
+	g.log.Debug("leader changed", "peer", news.Peer, "term", news.Term)
+	g.leader.cancelAll()
+	g.client.LeaderChanged()
+}
+
+// lazyTicks is the number of ticks that an observer gets at once, and any node without a vote in a large group. They
+// take no part in elections, and most of what an idle process costs is to wake it.
+const lazyTicks = 5
+
+// tickOn sends the Raft actor its ticks, each unless the previous one still waits.
+func (g *Group) tickOn() {
+	count := 1
+	if v := g.view(); v != nil && v.Role != codec.RoleVoter && (g.cfg.Role == codec.RoleObserver || v.Members.Large()) {
+		count = lazyTicks
+	}
+	g.cfg.Scheduler.AfterFunc(time.Duration(count)*raft.TickEvery, func() {
+		if g.ctx.Err() != nil {
+			return
+		}
+		if g.ticking.CompareAndSwap(false, true) {
+			g.send(&g.raft.Address, raft.Tick{Count: count, Taken: func() { g.ticking.Store(false) }})
+		}
+		g.tickOn()
+	})
+}
