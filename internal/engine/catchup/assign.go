@@ -32,8 +32,8 @@ func (p *Plan) cannot(x *peer) Reason {
 		return ReasonGone
 	case x.lease != nil && !x.lease.open():
 		return ReasonNone // its End is on the way
-	case x.lease == nil && p.now < x.rest:
-		return ReasonRest
+	case x.lease == nil && p.now < x.backoffEnd:
+		return ReasonBackoff
 	case !p.aimed:
 		return ReasonTarget
 	case p.now < x.pace && p.spared(x):
@@ -272,8 +272,8 @@ func (p *Plan) lend(r codec.BlockRange) {
 	p.free.remove(r.From, r.To)
 }
 
-// leastBad gives work to a resting peer when nothing is in flight and all peers with
-// missing blocks rest.
+// leastBad gives work to a peer in backoff when nothing is in flight and all peers with
+// missing blocks are in backoff.
 func (p *Plan) leastBad() {
 	x := p.leastBadPeer()
 	if x == nil || p.now < x.retry {
@@ -287,7 +287,7 @@ func (p *Plan) leastBadPeer() (best *peer) {
 		return nil
 	}
 	for _, x := range p.peers {
-		if x.idle != ReasonRest {
+		if x.idle != ReasonBackoff {
 			continue
 		}
 		if r, ok := p.free.first(0, x.fit); !ok || r.From >= p.reach() {

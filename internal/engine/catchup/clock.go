@@ -52,7 +52,7 @@ func (p *Plan) next() time.Duration {
 		}
 	}
 	if !p.aimed || p.queue.floor < p.target {
-		due(p.ask)
+		due(p.nextAsk)
 	}
 	if p.unserved.is {
 		due(p.unserved.since + p.cfg.UnservedTimeout)
@@ -75,7 +75,7 @@ func (p *Plan) deadlines(x *peer, due func(time.Duration)) {
 		return
 	}
 	if x.serves() && !p.free.empty() {
-		due(x.rest)
+		due(x.backoffEnd)
 		due(x.retry)
 		due(x.pace)
 	}

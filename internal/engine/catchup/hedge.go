@@ -94,7 +94,7 @@ func (p *Plan) hedgePeer(x *peer, n uint64) (best *peer) {
 	for _, y := range p.peers {
 		switch {
 		case y == x || !y.serves() || !holds(y.fit, n):
-		case y.lease != nil && !y.lease.open(), y.lease == nil && p.now < y.rest:
+		case y.lease != nil && !y.lease.open(), y.lease == nil && p.now < y.backoffEnd:
 		case p.silent(y), y.flying() && y.cold(): // no better than x
 		case best == nil || best.id == p.leader || y.id != p.leader && y.readyFirst(p.mean) < best.readyFirst(p.mean):
 			best = y

@@ -51,14 +51,14 @@ func TestIdlePeerIsAskedAgain(t *testing.T) {
 	}
 	offer("A", 1000)
 	offer("B", 4)
-	p.ask = p.now + time.Minute
+	p.nextAsk = p.now + time.Minute
 	p.Step(p.now, Ticked{})
-	if p.ask != p.now+time.Minute {
+	if p.nextAsk != p.now+time.Minute {
 		t.Error("asked although nobody can have more that is wanted")
 	}
 	p.Step(p.now, RootAgreed{Blocks: 1000})
-	if p.ask > p.now+askIdle {
-		t.Errorf("B idles, and is asked in %v", p.ask-p.now)
+	if p.nextAsk > p.now+askIdle {
+		t.Errorf("B idles, and is asked in %v", p.nextAsk-p.now)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestServingMakesUpForAFailure(t *testing.T) {
 	x := p.find("A")
 	x.strikes = 2
 	for n, want := range []int{2, 2, 2, 0} {
-		at := time.Duration(n+1) * 300 * time.Millisecond // it had to rest for a second
+		at := time.Duration(n+1) * 300 * time.Millisecond // it had a backoff of a second
 		p.Step(at, BlockArrived{Peer: "A", Lease: 1, Number: uint64(n), Data: w.data(uint64(n))})
 		if x.strikes != want {
 			t.Errorf("%d strikes after %v of service, want %d", x.strikes, at, want)
@@ -109,7 +109,7 @@ func TestWhoFailedComesLast(t *testing.T) {
 	}
 }
 
-// When all peers rest, a peer whose blocks all lie beyond the window does not keep
+// When all peers are in backoff, a peer whose blocks all lie beyond the window does not keep
 // another from being tried.
 func TestLeastBadIsOneThatHelps(t *testing.T) {
 	p := New(Config{Session: session, Target: 100, Window: 1 << 20})
@@ -118,8 +118,8 @@ func TestLeastBadIsOneThatHelps(t *testing.T) {
 	}
 	near, far := p.find("near"), p.find("far")
 	p.close(near)
-	near.rest, near.retry = time.Hour, time.Second
-	far.rest = time.Hour
+	near.backoffEnd, near.retry = time.Hour, time.Second
+	far.backoffEnd = time.Hour
 	p.Step(2*time.Second, Ticked{})
 	if near.lease == nil {
 		t.Errorf("the floor is not asked for: %+v", p.Status())

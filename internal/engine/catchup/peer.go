@@ -26,14 +26,14 @@ type peer struct {
 	trips   trips
 	trip    time.Duration // the lowest recent round trip, within bounds; 0: unknown
 	strikes int
-	rest    time.Duration // it gets no lease before, because it failed
-	drained int           // consecutive leases that ended without telling a rate
+	drained int // consecutive leases that ended without telling a rate
 
-	retry time.Duration // if all peers rest, it may be tried from then on
-	pace  time.Duration // a spared leader gets no lease before
+	backoffEnd time.Duration // it gets no lease before, because it failed
+	retry      time.Duration // if all peers are in backoff, it may be tried from then on
+	pace       time.Duration // a spared leader gets no lease before
 
 	blocks, bytes, doubled uint64
-	rests, failed          uint64 // failures, and wrong blocks or proofs, in the whole session
+	backoffs, failed       uint64 // failures, and wrong blocks or proofs, in the whole session
 	idleFor                stopwatch
 	idle                   Reason
 }

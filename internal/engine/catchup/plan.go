@@ -45,9 +45,9 @@ type Plan struct {
 	earned   int64         // bytes that arrived and have not yet raised the budget
 	lastBusy time.Duration // when something was last in flight, or nothing was missing
 	unserved unserved
-	asked    time.Duration // time of the last broadcast
-	ask      time.Duration // time of the next broadcast
-	askAfter time.Duration // pause after the next broadcast
+	lastAsk  time.Duration // time of the last broadcast
+	nextAsk  time.Duration // time of the next broadcast
+	askPause time.Duration // pause after the next broadcast
 	wake     time.Duration // time of the pending Wake; 0: none
 	jitter   jitter
 
@@ -78,7 +78,7 @@ func New(cfg Config) *Plan {
 		target:   cfg.From,
 		mean:     firstMean,
 		hedging:  hedgeFirst,
-		askAfter: askMin,
+		askPause: askMin,
 		jitter:   jitter{state: cfg.Seed},
 		counts: status.SyncCounts{
 			Blocks: map[string]uint64{BlockNew: 0, BlockDoubled: 0}, Idle: map[string]time.Duration{}, Waited: map[string]time.Duration{},
@@ -99,12 +99,12 @@ func (p *Plan) Step(now time.Duration, e Event) []Effect {
 	}
 	p.now = max(p.now, now)
 	if !p.begun {
-		p.begun, p.began, p.ask, p.lastBusy = true, p.now, p.now, p.now
+		p.begun, p.began, p.nextAsk, p.lastBusy = true, p.now, p.now, p.now
 		p.rate.start(p.now)
 	}
 	if p.wake > 0 && p.now-p.wake > lateTime {
 		p.wake = 0
-		p.clocks() // this process was suspended or overloaded, and events are still queued
+		p.restartClocks() // this process was suspended or overloaded, and events are still queued
 	}
 	p.handle(e)
 	p.release()
@@ -185,9 +185,9 @@ func (p *Plan) aim(n uint64) {
 	p.findUnserved()
 }
 
-// clocks restarts the clocks of all leases. It is called after a pause of this process,
+// restartClocks restarts the clocks of all leases. It is called after a pause of this process,
 // for which no peer is to blame.
-func (p *Plan) clocks() {
+func (p *Plan) restartClocks() {
 	for _, x := range p.peers {
 		if x.lease != nil {
 			x.lease.heard = p.now
@@ -252,7 +252,7 @@ func (p *Plan) findUnserved() {
 		p.unserved.block = block
 	default:
 		p.unserved = unserved{is: true, block: block, since: p.now}
-		p.ask, p.askAfter = min(p.ask, p.now), askMin
+		p.nextAsk, p.askPause = min(p.nextAsk, p.now), askMin
 	}
 }
 
@@ -289,13 +289,13 @@ func (p *Plan) lowestUnheld() (uint64, bool) {
 // broadcast asks all peers for their blocks again while some are missing, at growing
 // intervals.
 func (p *Plan) broadcast() {
-	if p.now < p.ask || p.aimed && p.queue.floor >= p.target {
+	if p.now < p.nextAsk || p.aimed && p.queue.floor >= p.target {
 		return
 	}
 	p.do(Broadcast{})
-	p.asked = p.now
-	p.ask = p.now + p.jitter.spread(p.askAfter)
-	p.askAfter = min(2*p.askAfter, askMax)
+	p.lastAsk = p.now
+	p.nextAsk = p.now + p.jitter.spread(p.askPause)
+	p.askPause = min(2*p.askPause, askMax)
 }
 
 // refresh brings the next broadcast forward when an idle peer may have more blocks than
@@ -307,7 +307,7 @@ func (p *Plan) refresh() {
 	for _, x := range p.peers {
 		waits := x.idle == ReasonNothing || x.idle == ReasonAsked
 		if waits && x.head < p.target && x.asOf < p.target {
-			p.ask = min(p.ask, max(p.now, p.asked+askIdle))
+			p.nextAsk = min(p.nextAsk, max(p.now, p.lastAsk+askIdle))
 			return
 		}
 	}

@@ -286,7 +286,7 @@ func (p *Plan) leafLease(x *peer) bool {
 func (p *Plan) unproved(x *peer, limit uint64) (list []codec.BlockRange) {
 	left := uint64(leafGroups * codec.ProofGroup)
 	for _, y := range p.peers {
-		if y == x || !p.short(y) || y.lease != nil || p.now < y.rest {
+		if y == x || !p.short(y) || y.lease != nil || p.now < y.backoffEnd {
 			continue
 		}
 		for from := p.limit(y).Blocks; left > 0 && len(list) < codec.MaxRanges/2; {

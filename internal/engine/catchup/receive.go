@@ -22,8 +22,8 @@ func (p *Plan) offered(e PeerOffered) {
 		return
 	}
 	if !x.here {
-		x.here, x.rest, x.retry = true, 0, 0
-		p.askAfter = askMin
+		x.here, x.backoffEnd, x.retry = true, 0, 0
+		p.askPause = askMin
 	}
 	held, head := e.Reply.Held, e.Reply.Head.Blocks
 	if of := p.cfg.Checkpoint; of.Index != 0 {
@@ -79,7 +79,7 @@ func (p *Plan) blockArrived(e BlockArrived) {
 	}
 	p.heard(x, len(e.Data))
 	missing := p.queue.missing(e.Number)
-	leased := p.settle(x, e.Number, owed)
+	leased := p.discharge(x, e.Number, owed)
 	if !missing {
 		p.duplicate(x, len(e.Data))
 		return
@@ -111,8 +111,8 @@ func (p *Plan) heard(x *peer, size int) {
 		p.stall.add(p.now, p.now-l.heard-take(float64(size), rate))
 	}
 	l.heard = p.now
-	if x.strikes > 0 && l.got > 1 && p.now-l.opened >= restMin<<min(x.strikes, 7) {
-		x.strikes = 0 // it has served for as long as it had to rest
+	if x.strikes > 0 && l.got > 1 && p.now-l.opened >= backoffMin<<min(x.strikes, 7) {
+		x.strikes = 0 // it has served for as long as its backoff lasted
 	}
 	x.rate.add(p.now, size)
 	x.trip = x.trips.lowest(x.rate.rate())
@@ -132,9 +132,9 @@ func (p *Plan) answered(x *peer, size int) {
 	x.trip = x.trips.lowest(x.rate.rate())
 }
 
-// settle removes the block from what the lease owes. It reports whether any lease owed
+// discharge removes the block from what the lease owes. It reports whether any lease owed
 // it.
-func (p *Plan) settle(x *peer, n uint64, owed bool) bool {
+func (p *Plan) discharge(x *peer, n uint64, owed bool) bool {
 	if owed && p.queue.missing(n) {
 		x.lease.needed--
 	}
@@ -271,15 +271,15 @@ func (p *Plan) leaseEnded(e LeaseEnded) {
 func (p *Plan) judge(x *peer, l *lease, end codec.End, short bool) {
 	switch {
 	case end.Reason == codec.EndBusy:
-		wait := time.Duration(min(end.RetryAfter, uint64(restMax/time.Millisecond))) * time.Millisecond
-		x.rest = p.now + max(wait, restMin)
-		x.retry = x.rest
+		wait := time.Duration(min(end.RetryAfter, uint64(backoffMax/time.Millisecond))) * time.Millisecond
+		x.backoffEnd = p.now + max(wait, backoffMin)
+		x.retry = x.backoffEnd
 	case l.cancelled: // cancel's caller has decided
 	case end.Reason == codec.EndRefused, short && l.got == 0:
 		p.strike(x)
 	case short:
-		x.rest = p.now + p.jitter.spread(restMin)
-		x.retry = x.rest
+		x.backoffEnd = p.now + p.jitter.spread(backoffMin)
+		x.retry = x.backoffEnd
 	case l.got > 0:
 		x.strikes = 0
 		x.drained++
@@ -306,12 +306,12 @@ func (p *Plan) streamReset(e StreamReset) {
 // strike records a failure. The peer then gets no lease for a while, which doubles with
 // each failure.
 func (p *Plan) strike(x *peer) {
-	rest := min(restMin<<min(x.strikes, 7), restMax)
+	backoff := min(backoffMin<<min(x.strikes, 7), backoffMax)
 	x.strikes++
-	x.rests++
+	x.backoffs++
 	p.counts.Rests++
-	x.retry = p.now + p.jitter.spread(restMin)
-	x.rest = max(p.now+p.jitter.spread(rest), x.retry)
+	x.retry = p.now + p.jitter.spread(backoffMin)
+	x.backoffEnd = max(p.now+p.jitter.spread(backoff), x.retry)
 }
 
 // close removes a peer's lease. The blocks that it did not deliver become holes.

@@ -34,7 +34,7 @@ type outcome struct {
 	first      time.Duration   // until the first block is released
 	wakes      int
 	blocksTold uint64
-	blamed     uint64        // how often honest peers had to rest
+	blamed     uint64        // how often honest peers got a backoff
 	cpu        time.Duration // CPU time of plan and model
 	window     int64
 	status     status.SyncStatus

@@ -18,7 +18,7 @@ import (
 // lines below it are the plan's effects, without Wake. After a change, run the test
 // with -rewrite and read the diff.
 //
-//	new [target=N] [from=N] [window=BYTES] [patience=D]
+//	new [target=N] [from=N] [window=BYTES] [timeout=D]
 //	offer PEER RANGES [head=N] [committed=I] [leader] [nonce=N]
 //	block PEER LEASE RANGE [size=BYTES] [junk]    each block takes [every=D] (1 ms)
 //	end PEER LEASE REASON [seq=N] [held=RANGES] [head=N] [retry=MS]
@@ -122,7 +122,7 @@ func (s *script) begin(d *datadriven.TestData) {
 		Window: int64(number(d, "window", testWindow)),
 		Check:  (&world{}).check,
 	}
-	if v := value(d, "patience"); v != "" {
+	if v := value(d, "timeout"); v != "" {
 		cfg.UnservedTimeout, _ = time.ParseDuration(v)
 	}
 	*s = script{w: s.w, plan: New(cfg), released: cfg.From}

@@ -40,7 +40,7 @@ func TestStats(t *testing.T) {
 	}
 }
 
-// Stats tell how long a peer rested, and how long the peers and the session waited for
+// Stats tell how long a peer was in backoff, and how long the peers and the session waited for
 // the disk.
 func TestStatsOfTime(t *testing.T) {
 	s := scenario{name: "disk", peers: fleet(4, mbit20, 50*ms), play: func(w *world) { w.at(8*time.Second, func() { w.diskAt = w.now + 20*time.Second }) }}

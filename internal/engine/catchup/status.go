@@ -13,27 +13,27 @@ type Reason = string
 
 // The reasons.
 const (
-	ReasonNone    Reason = ""                          // the peer is busy
-	ReasonTarget  Reason = "no target yet"             // the voters have not agreed on a root
-	ReasonWindow  Reason = "window full"               // the window is full of blocks that wait for an earlier one
-	ReasonDisk    Reason = "waiting for disk"          // the window is full of released blocks
-	ReasonNobody  Reason = "nobody has it"             // no peer has the missing blocks
-	ReasonNothing Reason = "nothing it has is missing" // the peer has none of the missing blocks
-	ReasonAsked   Reason = "everything is asked for"   // all missing blocks are leased to other peers
-	ReasonRest    Reason = "resting"                   // the peer failed lately
-	ReasonAllRest Reason = "everybody rests"           // all peers with the missing blocks failed lately
-	ReasonProof   Reason = "waiting for proof"         // the peer cannot prove its blocks: its log is too short
-	ReasonSpared  Reason = "spared leader"             // the leader pauses between leases
-	ReasonPeers   Reason = "peers"                     // the session is as fast as the peers send
-	ReasonGone    Reason = "gone"                      // the peer disconnected
-	ReasonOut     Reason = "out"                       // the peer is excluded: its block or proof was wrong
+	ReasonNone       Reason = ""                          // the peer is busy
+	ReasonTarget     Reason = "no target yet"             // the voters have not agreed on a root
+	ReasonWindow     Reason = "window full"               // the window is full of blocks that wait for an earlier one
+	ReasonDisk       Reason = "waiting for disk"          // the window is full of released blocks
+	ReasonNobody     Reason = "nobody has it"             // no peer has the missing blocks
+	ReasonNothing    Reason = "nothing it has is missing" // the peer has none of the missing blocks
+	ReasonAsked      Reason = "everything is asked for"   // all missing blocks are leased to other peers
+	ReasonBackoff    Reason = "resting"                   // the peer failed lately
+	ReasonAllBackoff Reason = "everybody rests"           // all peers with the missing blocks failed lately
+	ReasonProof      Reason = "waiting for proof"         // the peer cannot prove its blocks: its log is too short
+	ReasonSpared     Reason = "spared leader"             // the leader pauses between leases
+	ReasonPeers      Reason = "peers"                     // the session is as fast as the peers send
+	ReasonGone       Reason = "gone"                      // the peer disconnected
+	ReasonOut        Reason = "out"                       // the peer is excluded: its block or proof was wrong
 )
 
 // Reasons returns all reasons except ReasonNone.
 func Reasons() []Reason {
 	return []Reason{
-		ReasonTarget, ReasonWindow, ReasonDisk, ReasonNobody, ReasonNothing, ReasonAsked, ReasonRest,
-		ReasonAllRest, ReasonProof, ReasonSpared, ReasonPeers, ReasonGone, ReasonOut,
+		ReasonTarget, ReasonWindow, ReasonDisk, ReasonNobody, ReasonNothing, ReasonAsked, ReasonBackoff,
+		ReasonAllBackoff, ReasonProof, ReasonSpared, ReasonPeers, ReasonGone, ReasonOut,
 	}
 }
 
@@ -99,7 +99,7 @@ func (p *Plan) peerStatus(x *peer) status.SyncPeer {
 	s := status.SyncPeer{
 		Peer: x.id, Leader: x.id == p.leader,
 		Blocks: x.blocks, Bytes: x.bytes, Doubled: x.doubled,
-		PerSec: x.rate.rate(), RTT: x.trip, Rests: x.rests, FailedProofs: x.failed,
+		PerSec: x.rate.rate(), RTT: x.trip, Rests: x.backoffs, FailedProofs: x.failed,
 	}
 	s.State, _ = p.state(x)
 	if x.out != nil {
@@ -117,8 +117,8 @@ func (p *Plan) state(x *peer) (string, Reason) {
 		return "gone", ReasonGone
 	case x.lease != nil && !x.lease.cancelled:
 		return "busy", ReasonNone
-	case p.now < x.rest:
-		return "resting", ReasonRest
+	case p.now < x.backoffEnd:
+		return "resting", ReasonBackoff
 	}
 	return "idle", x.idle
 }
@@ -139,7 +139,7 @@ func (p *Plan) waiting() Reason {
 		return p.full()
 	}
 	if !p.flying() && p.leastBadPeer() != nil {
-		return ReasonAllRest
+		return ReasonAllBackoff
 	}
 	return ReasonPeers
 }
@@ -151,7 +151,7 @@ func (p *Plan) Stuck(now time.Duration) error {
 		return nil
 	}
 	for _, x := range p.peers {
-		if !x.serves() || x.lease != nil || now < min(x.rest, x.retry+restMin) {
+		if !x.serves() || x.lease != nil || now < min(x.backoffEnd, x.retry+backoffMin) {
 			continue
 		}
 		r, ok := p.free.first(0, x.fit)

@@ -143,7 +143,7 @@ func TestAcknowledgedBelowHorizon(t *testing.T) {
 	three.log.fetch(n.leader().log)
 	n.propose(6*codec.BlockEntries, 8)
 	l := n.leader()
-	l.log.hide(1, 0) // as if the lease had ended
+	l.log.hide(1, 0) // as if the pin had ended
 	require.Greater(t, l.log.first, at.Cursor.Index+1)
 	require.NoError(t, three.core.StepHeld())
 	n.pump(three)

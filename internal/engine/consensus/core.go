@@ -43,7 +43,7 @@ type Core struct {
 	reads     reads
 	pace      []codec.Index  // commit index at each tick in the last machineLag, oldest first
 	behind    codec.Index    // entries that our own machine lacks up to the commit index
-	spent     bool           // no room for commands on our own disk
+	exhausted bool           // no room for commands on our own disk
 	allowed   int64          // bytes of commands that it stores nevertheless; see Allow
 	suspended bool           // another process may run as this member
 	replaced  []codec.PeerID // see Replaced
@@ -89,23 +89,22 @@ func (c *Core) input(f func() error) (err error) {
 		}
 	}()
 	if err := f(); err != nil {
-		return c.sort(err)
+		return c.recordFatal(err)
 	}
-	c.settle()
+	c.runUntilStable()
 	return nil
 }
 
-// settle takes the library's work and reacts to changes of its state, until the
-// state is stable.
-func (c *Core) settle() {
+// runUntilStable takes the library's work and reacts to changes of its state.
+func (c *Core) runUntilStable() {
 	for again := true; again; again = c.fillBlock() {
 		c.drain()
 		c.observe()
 	}
 }
 
-// sort records errors that end the Core.
-func (c *Core) sort(err error) error {
+// recordFatal records err if it ends the Core, and returns it.
+func (c *Core) recordFatal(err error) error {
 	var divergence *DivergenceError
 	var lost *LostEntriesError
 	if errors.Is(err, errChange) || errors.As(err, &divergence) || errors.As(err, &lost) {
@@ -147,9 +146,9 @@ func (c *Core) observe() {
 
 func (c *Core) leading() bool { return c.state == raft.StateLeader }
 
-// settled reports whether this leader has committed an entry of its own term.
+// committedInTerm reports whether this leader has committed an entry of its own term.
 // Before that, its commit index may be old (thesis, section 6.4).
-func (c *Core) settled() bool {
+func (c *Core) committedInTerm() bool {
 	t, ok := c.termAt(c.commit)
 	return c.leading() && ok && t == c.term
 }
@@ -173,7 +172,8 @@ func (c *Core) Tick() {
 // campaignAlone starts an election at once if this member is the only voter.
 func (c *Core) campaignAlone() {
 	m, ok := c.members.Member(c.cfg.ID)
-	if c.suspended || !ok || m.Role != codec.RoleVoter || c.members.Voters() != 1 || c.state != raft.StateFollower {
+	onlyVoter := ok && m.Role == codec.RoleVoter && c.members.Voters() == 1
+	if !onlyVoter || c.suspended || c.state != raft.StateFollower {
 		return
 	}
 	if c.applied == c.commit && c.next.Adopt == nil && c.out == nil {
@@ -200,7 +200,7 @@ func (c *Core) Step(from codec.RaftID, data []byte) error {
 		c.Doubt()
 		return err
 	case err != nil:
-		return c.sort(err)
+		return c.recordFatal(err)
 	}
 	return c.input(func() error { return c.receive(from, m) })
 }
@@ -234,7 +234,7 @@ func (c *Core) receive(from codec.RaftID, m *raftpb.Message) error {
 			return nil // a replaying member never takes leadership
 		}
 	case raftpb.MsgApp:
-		if c.spent && c.needsRoom(m) {
+		if c.exhausted && c.needsRoom(m) {
 			if c.allowed <= 0 {
 				return nil // drop it: the leader sends it again
 			}
@@ -307,9 +307,9 @@ func (c *Core) Suspend(suspended bool) { c.suspended = suspended }
 // appends with commands, so that it never acknowledges entries that it cannot
 // store. Votes, no-ops and changes of the membership are small, and continue. So
 // the group keeps a leader that answers reads.
-func (c *Core) DiskExhausted(spent bool) { c.spent, c.allowed = spent, 0 }
+func (c *Core) DiskExhausted(exhausted bool) { c.exhausted, c.allowed = exhausted, 0 }
 
-// Allow lets a member with a spent disk store about this many bytes of commands, until the next call of DiskExhausted.
+// Allow lets a member with an exhausted disk store about this many bytes of commands, until the next call of DiskExhausted.
 func (c *Core) Allow(bytes int64) { c.allowed = bytes }
 
 // needsRoom reports whether an append has new commands, or follows entries that are

@@ -118,7 +118,7 @@ func TestEntitled(t *testing.T) {
 	}
 }
 
-// A peer that joins again and again under new raft ids gets one lease, and takes the
+// A peer that joins again and again under new raft ids gets one pin, and takes the
 // memory of one joiner.
 func TestJoinsOfOnePeer(t *testing.T) {
 	n := trio(t)

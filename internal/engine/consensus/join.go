@@ -40,8 +40,8 @@ func (c *Core) join(peer codec.PeerID, j codec.Join) codec.Answer {
 		j.Role = codec.RoleObserver
 	}
 	if !c.replicates(j.RaftID) {
-		maps.DeleteFunc(c.joining, func(_ codec.RaftID, l lease) bool { return l.peer == peer || l.until < c.now })
-		c.joining[j.RaftID] = lease{peer: peer, index: j.Cursor.Index, until: c.now + c.cfg.ticks(floorLease)}
+		maps.DeleteFunc(c.joining, func(_ codec.RaftID, p pin) bool { return p.peer == peer || p.until < c.now })
+		c.joining[j.RaftID] = pin{peer: peer, index: j.Cursor.Index, until: c.now + c.cfg.ticks(pinTimeout)}
 	}
 	c.supersede(peer, j.RaftID)
 	m, ok := c.members.Member(j.RaftID)

@@ -13,14 +13,14 @@ import (
 
 // Times of the leader's rules. Config.Tick turns them into ticks.
 const (
-	machineLag     = 2 * time.Second  // a machine that is at most this far behind commit is caught up
-	readyLong      = 10 * time.Second // a standby must be ready for this long before its promotion
-	readyShort     = time.Second      // replaces readyLong while the group is below its target
-	reportPatience = 3 * time.Second  // lifetime of a member's Progress, which it sends each second
-	leaveLease     = time.Minute      // lifetime of a Leave or Remove
-	tenure         = time.Second      // after which a leader that is to leave hands over. Else two of them would do so for ever
-	rejoinPause    = 3 * time.Second  // between the removal of a raft id and the next id of its peer, in a restricted group
-	floorLease     = time.Minute      // see Floor
+	machineLag    = 2 * time.Second  // a machine that is at most this far behind commit is caught up
+	readyLong     = 10 * time.Second // a standby must be ready for this long before its promotion
+	readyShort    = time.Second      // replaces readyLong while the group is below its target
+	reportTimeout = 3 * time.Second  // lifetime of a member's Progress, which it sends each second
+	leaveTimeout  = time.Minute      // lifetime of a Leave or Remove
+	tenure        = time.Second      // after which a leader that is to leave hands over. Else two of them would do so for ever
+	rejoinPause   = 3 * time.Second  // between the removal of a raft id and the next id of its peer, in a restricted group
+	pinTimeout    = time.Minute      // see Floor
 
 	// machineSlack is the number of entries that a caught-up machine may lack,
 	// however old they are.
@@ -35,7 +35,7 @@ type leadership struct {
 	pendingConfig codec.Index  // no configuration is proposed before this is applied
 	wantSealed    codec.Index  // must be sealed before a snapshot can be sent; 0: none
 	outgoing      codec.RaftID // the voter to demote when there is one too many; 0: any
-	joining       map[codec.RaftID]lease
+	joining       map[codec.RaftID]pin
 	expelled      map[codec.PeerID]uint64 // the tick until which a peer is removed under all its ids
 	waiting       []waiting
 	fanout        fanout
@@ -60,16 +60,16 @@ type peer struct {
 	leaving    uint64         // tick at which the request to remove it expires; 0: there is none
 }
 
-// lease keeps the horizon below an index for a limited time, for a joining peer.
+// pin keeps the horizon below an index for a limited time, for a joining peer.
 // Each peer has at most one.
-type lease struct {
+type pin struct {
 	peer  codec.PeerID
 	index codec.Index
 	until uint64 // tick
 }
 
 func newLeadership(now uint64) leadership {
-	return leadership{peers: map[codec.RaftID]*peer{}, since: now, joining: map[codec.RaftID]lease{}, expelled: map[codec.PeerID]uint64{}}
+	return leadership{peers: map[codec.RaftID]*peer{}, since: now, joining: map[codec.RaftID]pin{}, expelled: map[codec.PeerID]uint64{}}
 }
 
 func (l *leadership) peer(id codec.RaftID) *peer {
@@ -147,7 +147,7 @@ func (c *Core) gone(m codec.Member) bool {
 
 // reported reports whether the last report of a member is recent.
 func (c *Core) reported(p *peer) bool {
-	return p.reportedAt != 0 && c.now-p.reportedAt <= c.cfg.ticks(reportPatience)
+	return p.reportedAt != 0 && c.now-p.reportedAt <= c.cfg.ticks(reportTimeout)
 }
 
 // others calls f for each other member, with the library's state of it.
@@ -175,8 +175,9 @@ func (c *Core) look() {
 		if pr.State == tracker.StateReplicate {
 			delete(c.joining, id)
 		}
-		ready := pr.State == tracker.StateReplicate && c.active(id) && c.reported(p) && p.caughtUp &&
-			p.match+codec.BlockEntries >= c.commit
+		logCurrent := pr.State == tracker.StateReplicate && p.match+codec.BlockEntries >= c.commit
+		machineCurrent := c.reported(p) && p.caughtUp
+		ready := c.active(id) && logCurrent && machineCurrent
 		switch {
 		case !ready:
 			p.readyAt = 0
@@ -192,7 +193,7 @@ func (c *Core) caughtUp(applied codec.Index) bool {
 	return applied+machineSlack >= c.commit || len(c.pace) == int(c.cfg.ticks(machineLag)) && applied >= c.pace[0]
 }
 
-// maxHorizons limits how far a lease can hold the horizon back, in horizons.
+// maxHorizons limits how far a pin can hold the horizon back, in horizons.
 const maxHorizons = 4
 
 // Floor returns the lowest index that the horizon must not hide, because a member
@@ -213,12 +214,12 @@ func (c *Core) Floor() codec.Index {
 			lowest = i
 		}
 	}
-	for _, l := range c.joining {
-		if c.now <= l.until {
-			keep(l.index + 1)
+	for _, p := range c.joining {
+		if c.now <= p.until {
+			keep(p.index + 1)
 		}
 	}
-	span := c.cfg.ticks(floorLease)
+	span := c.cfg.ticks(pinTimeout)
 	c.others(func(_ codec.RaftID, p *peer, pr tracker.Progress) {
 		switch {
 		case pr.State == tracker.StateSnapshot && (p.pending != codec.Index(pr.PendingSnapshot) || c.now-p.moved <= span):

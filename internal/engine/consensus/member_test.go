@@ -26,7 +26,7 @@ func TestJoinLogWithoutBlock(t *testing.T) {
 }
 
 // Trigger (b): a joiner opens at a sealed cursor with the configuration there,
-// which does not have the joiner. It needs no MsgSnap, because the lease keeps
+// which does not have the joiner. It needs no MsgSnap, because the pin keeps
 // the horizon at its cursor.
 func TestJoinAtSealedCursor(t *testing.T) {
 	n := newNetwork(t)
@@ -45,7 +45,7 @@ func TestJoinAtSealedCursor(t *testing.T) {
 	require.Equal(t, codec.CallUnavailable, a.Status)
 	n.cut[[2]codec.RaftID{1, 2}] = true // it cannot be reached while the log grows by five blocks
 	n.propose(5*codec.BlockEntries, 8)
-	require.LessOrEqual(t, n.nodes[1].log.first, at.Index+1, "the lease keeps what the joiner needs")
+	require.LessOrEqual(t, n.nodes[1].log.first, at.Index+1, "the pin keeps what the joiner needs")
 	n.cut[[2]codec.RaftID{1, 2}] = false
 	n.ticks(5)
 	require.True(t, n.follows(2))
@@ -63,8 +63,8 @@ func (w *noSnapshot) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// The lease of a joiner ends after a minute, and reaches four horizons at most.
-func TestJoinLeaseEnds(t *testing.T) {
+// The pin of a joiner ends after a minute, and reaches four horizons at most.
+func TestPinOfJoinerEnds(t *testing.T) {
 	n := newNetwork(t)
 	n.found(1, 3)
 	n.propose(6*codec.BlockEntries, 8)

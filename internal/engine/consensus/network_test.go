@@ -385,7 +385,7 @@ func (n *network) leader() *node {
 func (n *network) elect() *node {
 	return n.until("a leader", func() bool {
 		l := n.leader()
-		return l != nil && l.core.settled() && l.core.applied == l.core.commit && !l.core.transferring()
+		return l != nil && l.core.committedInTerm() && l.core.applied == l.core.commit && !l.core.transferring()
 	})
 }
 

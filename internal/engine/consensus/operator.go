@@ -66,7 +66,7 @@ func (c *Core) depart(m codec.Member) codec.Answer {
 		}
 		return c.notYet(fmt.Sprintf("no quorum would be left: %d voters, without a word from %s", rest.Voters(), names(c.unheard(rest))))
 	}
-	c.peer(m.RaftID).leaving = c.now + c.cfg.ticks(leaveLease)
+	c.peer(m.RaftID).leaving = c.now + c.cfg.ticks(leaveTimeout)
 	c.handOver()
 	if err := c.steer(); err != nil {
 		return unavailable(err.Error())

@@ -320,7 +320,7 @@ func TestMinorityNeverCommits(t *testing.T) {
 	err := old.core.Propose([][]byte{{1}, {2}})
 	require.NoError(t, err)
 	n.pump(old)
-	n.until("another leads", func() bool { return n.leader() != nil && n.leader() != old && n.leader().core.settled() })
+	n.until("another leads", func() bool { return n.leader() != nil && n.leader() != old && n.leader().core.committedInTerm() })
 	n.propose(5, 8)
 	for range 60 {
 		n.ticks(10)

@@ -36,7 +36,7 @@ func (c *Core) ReadIndex(token uint64) error {
 // a commit index that may be old.
 func (c *Core) flushReads() error {
 	r := &c.reads
-	if len(r.waiting) == 0 || !c.settled() {
+	if len(r.waiting) == 0 || !c.committedInTerm() {
 		return nil
 	}
 	if r.asked == nil {

@@ -129,7 +129,7 @@ func (c *Core) gather(b *batch, rd raft.Ready) {
 	}
 	entries := fromProtos(rd.Entries)
 	b.append(entries)
-	c.roster.note(entries)
+	c.roster.record(entries)
 	if hs := rd.HardState; !raft.IsEmptyHardState(hs) {
 		b.Save.Hard = &codec.HardState{
 			Term: codec.Term(hs.GetTerm()), Vote: codec.RaftID(hs.GetVote()), Commit: codec.Index(hs.GetCommit()),

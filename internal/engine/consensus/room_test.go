@@ -8,7 +8,7 @@ import (
 	"github.com/logmesh/logmesh/codec"
 )
 
-// A member whose disk is spent acknowledges no commands, and goes on with them when
+// A member whose disk is exhausted acknowledges no commands, and goes on with them when
 // it has room.
 func TestSpentDiskTakesNoCommands(t *testing.T) {
 	n := trio(t)
@@ -30,7 +30,7 @@ func TestSpentDiskTakesNoCommands(t *testing.T) {
 	n.until("it follows", func() bool { return n.follows(full.id) })
 }
 
-// With all disks spent another leader can still be elected, and answers reads.
+// With all disks exhausted another leader can still be elected, and answers reads.
 func TestSpentDisksElect(t *testing.T) {
 	n := trio(t)
 	for _, nd := range n.nodes {
@@ -39,7 +39,7 @@ func TestSpentDisksElect(t *testing.T) {
 	n.sever(n.leader().id, true)
 	old := n.leader()
 	l := n.until("another leads", func() bool { next := n.leader(); return next != nil && next != old })
-	n.until("it committed", func() bool { return l.core.settled() })
+	n.until("it committed", func() bool { return l.core.committedInTerm() })
 	require.NoError(t, l.core.ReadIndex(1))
 	n.pump(l)
 	n.settle()

@@ -12,10 +12,10 @@ import (
 // voters that it knows for the configuration, and trusts a majority of their
 // answers. The claim of the unknown sender itself never counts.
 
-// statedPatience is how long a member waits for a majority of answers. Afterwards
+// statedTimeout is how long a member waits for a majority of answers. Afterwards
 // the answers so far decide, because some of the voters that it knows may be lost
 // for good.
-const statedPatience = 2 // election timeouts
+const statedTimeout = 2 // election timeouts
 
 // roster has a member's knowledge of configurations that are newer than its applied
 // one.
@@ -33,9 +33,9 @@ type laterChange struct {
 	change
 }
 
-// note records entries that are appended to the log. They replace all entries from
+// record takes entries that are appended to the log. They replace all entries from
 // the first one on.
-func (r *roster) note(entries []codec.Entry) {
+func (r *roster) record(entries []codec.Entry) {
 	if len(entries) == 0 {
 		return
 	}
@@ -71,7 +71,7 @@ func (c *Core) loadRoster() error {
 			c.failed = &BrokenError{Cause: err}
 			return c.failed
 		}
-		c.roster.note(entries)
+		c.roster.record(entries)
 		i += codec.Index(len(entries))
 	}
 	return nil
@@ -136,7 +136,7 @@ func (c *Core) AskMembers() (voters []codec.PeerID, ask bool) {
 	if c.failed != nil || !r.wanted || r.asked != 0 && c.now-r.asked < electionTicks {
 		return nil, false
 	}
-	if r.asked == 0 || c.now-r.asked > 2*statedPatience*electionTicks {
+	if r.asked == 0 || c.now-r.asked > 2*statedTimeout*electionTicks {
 		r.since, r.stated = c.now, nil // a new series of questions
 	}
 	r.wanted, r.asked = false, max(c.now, 1)
@@ -178,7 +178,7 @@ func (c *Core) Voters() []codec.PeerID {
 }
 
 // stated reports whether the answers confirm claim. A majority of the known voters
-// must confirm it or, after statedPatience, more answers must confirm than deny it.
+// must confirm it or, after statedTimeout, more answers must confirm than deny it.
 // An answer that is older than the claim does not count.
 func (c *Core) stated(claim func(codec.Configuration) bool) bool {
 	yes, no, oldest := 0, 0, codec.Index(math.MaxUint64)
@@ -192,7 +192,7 @@ func (c *Core) stated(claim func(codec.Configuration) bool) bool {
 			no++
 		}
 	}
-	waited := c.now-c.roster.since >= statedPatience*electionTicks
+	waited := c.now-c.roster.since >= statedTimeout*electionTicks
 	return yes > no && (waited || yes > len(c.Voters())/2) && !c.contradicted(claim)
 }
 

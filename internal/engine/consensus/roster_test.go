@@ -122,8 +122,8 @@ func TestVoterInTheLog(t *testing.T) {
 	c := outdated(t)
 	e, err := Admission(2, 5, codec.ConfigContext{Peer: peerName(5), Role: codec.RoleVoter})
 	require.NoError(t, err)
-	c.roster.note([]codec.Entry{e})
+	c.roster.record([]codec.Entry{e})
 	require.True(t, c.knows(5))
-	c.roster.note([]codec.Entry{{Index: 2, Kind: codec.KindCommand}})
+	c.roster.record([]codec.Entry{{Index: 2, Kind: codec.KindCommand}})
 	require.False(t, c.knows(5), "another leader replaced the entry")
 }

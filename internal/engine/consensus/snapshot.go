@@ -199,13 +199,13 @@ func (c *Core) fillBlock() bool {
 	return c.propose(make([][]byte, end-last)) == nil
 }
 
-// snapshotPatience is how long a member may make no progress towards a MsgSnap.
-const snapshotPatience = 10 * time.Second
+// snapshotTimeout is how long a member may make no progress towards a MsgSnap.
+const snapshotTimeout = 10 * time.Second
 
 // After a MsgSnap the leader waits in StateSnapshot, and sends no entries, until
 // the member answers. A restart or the network may have lost the MsgSnap. So the
 // Core calls ReportSnapshot(failure) in four cases: the member has a new bond,
-// the send failed, there was no progress for snapshotPatience, or an
+// the send failed, there was no progress for snapshotTimeout, or an
 // acknowledgement at or above the pending snapshot did not end the state, because
 // we compacted past it. The library then probes, and sends a new MsgSnap if
 // necessary.
@@ -259,14 +259,14 @@ func (c *Core) Progressed(from codec.RaftID, p codec.Progress) {
 
 // watchSnapshots makes the third and fourth report.
 func (c *Core) watchSnapshots() {
-	patience := c.cfg.ticks(snapshotPatience)
+	timeout := c.cfg.ticks(snapshotTimeout)
 	c.others(func(id codec.RaftID, peer *peer, pr tracker.Progress) {
 		switch {
 		case pr.State != tracker.StateSnapshot:
 			peer.pending = 0
 		case peer.pending != codec.Index(pr.PendingSnapshot):
 			peer.pending, peer.moved = codec.Index(pr.PendingSnapshot), c.now
-		case pr.Match >= pr.PendingSnapshot, c.now-peer.moved >= patience:
+		case pr.Match >= pr.PendingSnapshot, c.now-peer.moved >= timeout:
 			c.rn.ReportSnapshot(uint64(id), raft.SnapshotFailure)
 			peer.pending = 0
 		}

@@ -47,7 +47,7 @@ func (c *Core) steer() error {
 // committed in its term, all changes in the log must be applied, and no transfer
 // of leadership may be running.
 func (c *Core) mayChange() bool {
-	return c.leading() && c.applied >= c.pendingConfig && c.settled() && !c.transferring()
+	return c.leading() && c.applied >= c.pendingConfig && c.committedInTerm() && !c.transferring()
 }
 
 var (

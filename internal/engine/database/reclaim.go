@@ -117,9 +117,11 @@ func (r *Reclaimer) Stop() {
 	r.db = nil
 }
 
-// Note notes that the keys in [from, to] were written or deleted. It returns false if further notes are
+// Record tells the reclaimer that the keys in [from, to] were written or deleted. It returns false if further calls are
 // useless, because the next pass looks everywhere.
-func (r *Reclaimer) Note(from, to []byte, deleted bool) bool { return r.changes.add(from, to, deleted) }
+func (r *Reclaimer) Record(from, to []byte, deleted bool) bool {
+	return r.changes.add(from, to, deleted)
+}
 
 // Reclaim begins a pass in the background if one is due. On a full disk, any change makes it due. Call Reclaim about once a
 // second, unless the database is busy and the disk has room.

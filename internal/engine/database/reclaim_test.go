@@ -97,13 +97,13 @@ func (x *testDB) set(key string, size int) {
 	_, _ = rand.NewChaCha8([32]byte{byte(len(x.sizes))}).Read(value)
 	require.NoError(x.t, x.db.Set([]byte(key), value, pebble.NoSync))
 	x.sizes[key] = size
-	x.Note([]byte(key), []byte(key), false)
+	x.Record([]byte(key), []byte(key), false)
 }
 
 func (x *testDB) delete(key string) {
 	require.NoError(x.t, x.db.Delete([]byte(key), pebble.NoSync))
 	delete(x.sizes, key)
-	x.Note([]byte(key), []byte(key), true)
+	x.Record([]byte(key), []byte(key), true)
 }
 
 // run calls Reclaim for a minute, and returns its results.
@@ -154,7 +154,7 @@ func TestSpaceComesBack(t *testing.T) {
 		},
 		"cleared": func(x *testDB) {
 			require.NoError(x.t, x.db.DeleteRange([]byte(key(10)), []byte(key(300)), pebble.NoSync))
-			x.Note([]byte(key(10)), []byte(key(300)), true)
+			x.Record([]byte(key(10)), []byte(key(300)), true)
 			for k := range x.sizes {
 				if key(10) <= k && k < key(300) {
 					delete(x.sizes, k)
@@ -246,7 +246,7 @@ func TestLargeDeleteEndsTheRest(t *testing.T) {
 		x.deleteThird()
 		rewrote, _ := x.run(false)
 		require.False(t, rewrote)
-		x.Note([]byte(key(0)), []byte(key(100)), true)
+		x.Record([]byte(key(0)), []byte(key(100)), true)
 		x.run(false)
 		x.requireReclaimed()
 	})

@@ -92,11 +92,11 @@ func (m *Member) OpenRows(store state.Store) (err error) {
 	if err != nil {
 		return err
 	}
-	return m.settle()
+	return m.align()
 }
 
-// settle makes the log continue rows that come from other members or a backup.
-func (m *Member) settle() error {
+// align makes the log continue rows that come from other members or a backup.
+func (m *Member) align() error {
 	if m.State.Origin() == nil {
 		return nil
 	}

@@ -67,9 +67,9 @@ func survivor(peer codec.PeerID, salt [16]byte, end ledger.End) consensus.Surviv
 // checkRows returns an error if a node alone cannot go on from the rows in a group's directory and its log,
 // which has the entries after begin.
 func checkRows(dir string, begin codec.Index) error {
-	at, settled, err := disk.Look(vfs.Default, filepath.Join(dir, disk.Dir))
+	at, aligned, err := disk.Look(vfs.Default, filepath.Join(dir, disk.Dir))
 	switch {
-	case err == nil && !settled:
+	case err == nil && !aligned:
 		return fmt.Errorf("it had just received the state at index %d from the other members: start the node once, and stop it", at.Index)
 	case begin == 0 || err == nil && at.Index >= begin:
 		return nil // the log has the rest

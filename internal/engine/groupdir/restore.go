@@ -273,7 +273,7 @@ func (r *restore) finish() error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(old.Detach(), m.settle()); err != nil {
+	if err := errors.Join(old.Detach(), m.align()); err != nil {
 		return err
 	}
 	if err := m.Ledger.Recover(r.salt, r.recovery); err != nil {

@@ -136,9 +136,9 @@ func (l *Ledger) Prune(keep uint64, floor codec.Index) (blocks uint64, err error
 	})
 }
 
-// deletedBlocks notes that the blocks below a number are gone.
+// deletedBlocks records that the blocks below a number are gone.
 func (s *store) deletedBlocks(below uint64) {
-	s.reclaimer.Note(single(prefixBlock), numbered(prefixBlock, below), true)
+	s.reclaimer.Record(single(prefixBlock), numbered(prefixBlock, below), true)
 }
 
 // Rebase makes the log begin behind a base, with entries that follow it and are committed. A member does

@@ -289,7 +289,7 @@ func TestDirectoryOfAFailedOpen(t *testing.T) {
 }
 
 // After an interrupted creation, the next Open creates the database again with the
-// same file names. The old notes on these files must not count.
+// same file names. The old receipts for these files must not count.
 func TestNewDatabaseBegunAgain(t *testing.T) {
 	disk := vfs.NewCrashableMem()
 	var clones []*vfs.MemFS

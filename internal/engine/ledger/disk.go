@@ -20,9 +20,9 @@ type watch struct {
 	first atomic.Pointer[FailedError]
 }
 
-// note records err as the failure of a write to path, unless there is an earlier
+// record stores err as the failure of a write to path, unless there is an earlier
 // one.
-func (w *watch) note(path string, err error) {
+func (w *watch) record(path string, err error) {
 	if err != nil {
 		w.first.CompareAndSwap(nil, &FailedError{Path: path, Cause: err})
 	}
@@ -32,7 +32,7 @@ func (w *watch) note(path string, err error) {
 // has the error.
 func (w *watch) try(path string, do func() error) error {
 	if w.failure() == nil {
-		w.note(path, do())
+		w.record(path, do())
 	}
 	return nil
 }
@@ -67,7 +67,7 @@ func (f frozenFS) Unwrap() vfs.FS { return f.FS }
 func (f frozenFS) create(name string, do func() (vfs.File, error)) (vfs.File, error) {
 	if f.w.failure() == nil {
 		file, err := do()
-		f.w.note(name, err)
+		f.w.record(name, err)
 		if f.w.failure() == nil {
 			return &frozenFile{File: file, name: name, fs: f}, nil
 		}

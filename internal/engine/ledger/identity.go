@@ -144,15 +144,15 @@ func (l *Ledger) Damaged() error {
 // A ledger with holes cannot be mended, and needs that Open.
 func (l *Ledger) found(err error) error {
 	if l.state().gaps.open {
-		l.note(err)
+		l.recordDamage(err)
 	} else if d, ok := errors.AsType[*DamageError](err); ok {
 		l.damaged.CompareAndSwap(nil, d)
 	}
 	return err
 }
 
-// note records err if it is damage, and sets the flag for the next Open.
-func (l *Ledger) note(err error) {
+// recordDamage records err if it is damage, and sets the flag for the next Open.
+func (l *Ledger) recordDamage(err error) {
 	if d, ok := errors.AsType[*DamageError](err); ok && l.flagged.CompareAndSwap(false, true) {
 		l.damaged.Store(d)
 		l.store.setFlag(damagedFlag, d)

@@ -238,7 +238,7 @@ func (l *Ledger) leaveExclusive() {
 	l.leave()
 }
 
-// fetch reads what here says is in the store, and notes damage that it finds. The error is codec.ErrUnavailable
+// fetch reads what here says is in the store, and records damage that it finds. The error is codec.ErrUnavailable
 // if it is not here, or Prune deletes it meanwhile.
 func fetch[T any](l *Ledger, here func(*state) bool, read func(*store) (T, error)) (out T, err error) {
 	if !here(l.state()) {
@@ -252,7 +252,7 @@ func fetch[T any](l *Ledger, here func(*state) bool, read func(*store) (T, error
 	if err != nil && !here(l.state()) {
 		return out, codec.ErrUnavailable
 	}
-	l.note(err)
+	l.recordDamage(err)
 	return out, err
 }
 

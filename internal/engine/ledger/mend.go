@@ -190,7 +190,7 @@ func (m *Mend) Finish() error {
 		return err
 	}
 	s.reclaimer.Stop()
-	_ = errors.Join(s.db.Close(), s.notes.close()) // the new database has all of it
+	_ = errors.Join(s.db.Close(), s.receipts.close()) // the new database has all of it
 	if err = s.exchange(); err == nil {
 		err = s.openDB(false)
 	}
@@ -256,5 +256,5 @@ func (m *Mend) discard() error {
 	to := m.to
 	m.to = nil
 	m.l.mend.Store(nil)
-	return errors.Join(to.db.Close(), to.notes.close(), m.l.store.remove(freshDir))
+	return errors.Join(to.db.Close(), to.receipts.close(), m.l.store.remove(freshDir))
 }

@@ -81,7 +81,7 @@ func (l *Ledger) sealedEntries(from, to codec.Index, budget *uint64) (out []code
 		if err != nil && from <= l.Begin().Index {
 			err = codec.ErrUnavailable // Prune has deleted them meanwhile
 		}
-		l.note(err)
+		l.recordDamage(err)
 	}()
 	for d, err := l.blockWith(from); ; d, err = l.decoded(d.number + 1) {
 		if err != nil {

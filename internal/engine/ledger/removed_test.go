@@ -14,7 +14,7 @@ import (
 )
 
 // A removal is recorded once, and survives a crash.
-func TestRemovalIsNoted(t *testing.T) {
+func TestRemovalIsRecorded(t *testing.T) {
 	fs := vfs.NewCrashableMem()
 	l := open(t, fs)
 	require.Zero(t, l.Removed())

@@ -87,7 +87,7 @@ func (s *store) openRepairer() (*repairer, error) {
 	o := from.options(true)
 	o.FS = hidingFS{s.fs, r.clean}
 	o.DisableConsistencyCheck = true // reads of a truncated table fail only at its missing part
-	if err := from.checkNotes(); err != nil {
+	if err := from.checkReceipts(); err != nil {
 		return nil, err
 	}
 	if err := from.openWith(o); err != nil {
@@ -118,7 +118,7 @@ func (s *store) openFresh() (*store, error) {
 
 // closeFresh flushes and closes the database of openFresh.
 func (s *store) closeFresh() error {
-	return s.failed(errors.Join(s.db.Flush(), s.db.Close(), s.notes.close()))
+	return s.failed(errors.Join(s.db.Flush(), s.db.Close(), s.receipts.close()))
 }
 
 // hidingFS hides files that Pebble need not read: its old options and, after a

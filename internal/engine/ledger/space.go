@@ -20,7 +20,7 @@ const (
 	spaceBytes = DefaultReserve / 8
 )
 
-// startGrace is how many bytes a ledger that was opened on a spent disk still takes. The entries that its node has missed
+// startGrace is how many bytes a ledger that was opened on an exhausted disk still takes. The entries that its node has missed
 // may be the deletes that free the disk.
 const startGrace = 4 << 20
 
@@ -114,12 +114,12 @@ func (l *Ledger) dropSpareLog() bool {
 	names, _ := s.fs.List(s.dir) // before the count, because a log may begin meanwhile
 	var logs []uint64
 	for _, name := range names {
-		if kind, number, ok := noteKind(name); ok && kind == noteLog {
+		if kind, number, ok := receiptKind(name); ok && kind == receiptLog {
 			logs = append(logs, number)
 		}
 	}
 	needed := int(s.db.Metrics().WAL.Files) + 1 // Pebble counts a new log only after it has made the file
-	return len(logs) > needed && s.w.failure() == nil && s.fs.Remove(s.fs.PathJoin(s.dir, noteName(noteLog, slices.Min(logs)))) == nil
+	return len(logs) > needed && s.w.failure() == nil && s.fs.Remove(s.fs.PathJoin(s.dir, receiptName(receiptLog, slices.Min(logs)))) == nil
 }
 
 // errMoved: a restart would not find what is written.
@@ -132,7 +132,7 @@ func (l *Ledger) checkPlace() {
 	}
 	defer l.leave()
 	if database.Gone(l.store.disk, l.store.root) {
-		l.store.w.note(l.store.root, errMoved)
+		l.store.w.record(l.store.root, errMoved)
 	}
 }
 

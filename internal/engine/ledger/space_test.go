@@ -12,7 +12,7 @@ import (
 	"github.com/logmesh/logmesh/codec"
 )
 
-// S6: a spent disk gets the space of old write-ahead logs. Writes go on, and a crash loses nothing.
+// S6: an exhausted disk gets the space of old write-ahead logs. Writes go on, and a crash loses nothing.
 func TestSpentDiskDropsSpareLogs(t *testing.T) {
 	fs := vfs.NewCrashableMem()
 	l := founded(t, fs, 1)
@@ -41,7 +41,7 @@ func TestSpentDiskDropsSpareLogs(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
-// S6: a node that starts on a spent disk takes a few entries, which may be the deletes that it has missed.
+// S6: a node that starts on an exhausted disk takes a few entries, which may be the deletes that it has missed.
 func TestStartOnASpentDisk(t *testing.T) {
 	fs, now := vfs.NewMem(), time.Unix(1, 0)
 	l := founded(t, fs, 1)

@@ -19,8 +19,8 @@ import (
 // store is the Pebble database of a ledger. It remembers the first failure.
 type store struct {
 	disk      *database.FS
-	notes     *notingFS
-	fs        vfs.FS // a frozenFS over notes over disk
+	receipts  *receiptFS
+	fs        vfs.FS // a frozenFS over receipts over disk
 	root      string // the ledger's directory, which is locked
 	dir       string // of the database
 	w         *watch
@@ -71,8 +71,8 @@ func lockStore(disk vfs.FS, root string, log *slog.Logger, readOnly bool) (*stor
 // at sets the database to a directory in root.
 func (s *store) at(name string) {
 	s.dir = s.disk.PathJoin(s.root, name)
-	s.notes = &notingFS{FS: s.disk, dir: s.dir}
-	s.fs = newFrozenFS(s.notes, s.w)
+	s.receipts = &receiptFS{FS: s.disk, dir: s.dir}
+	s.fs = newFrozenFS(s.receipts, s.w)
 }
 
 // needDir makes a directory of the ledger. With readOnly it only checks that the directory exists.
@@ -90,7 +90,7 @@ func (s *store) openDB(readOnly bool) error {
 	if err := s.needDir(s.dir, readOnly); err != nil {
 		return err
 	}
-	if err := s.checkNotes(); err != nil {
+	if err := s.checkReceipts(); err != nil {
 		return err
 	}
 	return s.openWith(s.options(readOnly))
@@ -153,7 +153,7 @@ func (l pebbleLogger) Errorf(format string, args ...any) {
 }
 
 func (l pebbleLogger) Fatalf(format string, args ...any) {
-	l.s.w.note(l.s.dir, fmt.Errorf(format, args...))
+	l.s.w.record(l.s.dir, fmt.Errorf(format, args...))
 }
 
 // reopen closes the database and opens it again.
@@ -169,7 +169,7 @@ func (s *store) reopen() error {
 // failed records err as the failure, unless there is one, and returns the
 // failure.
 func (s *store) failed(err error) error {
-	s.w.note(s.dir, err)
+	s.w.record(s.dir, err)
 	return s.w.failure()
 }
 
@@ -182,7 +182,7 @@ func (s *store) close() error {
 	if s.w.failure() == nil {
 		err = s.db.Flush()
 	}
-	if err := s.failed(errors.Join(err, s.db.Close(), s.notes.close())); err != nil {
+	if err := s.failed(errors.Join(err, s.db.Close(), s.receipts.close())); err != nil {
 		return errors.Join(err, s.unlock())
 	}
 	return nil
@@ -196,7 +196,7 @@ func (s *store) abandon() error {
 	return errors.Join(s.db.Close(), s.unlock())
 }
 
-func (s *store) unlock() error { return errors.Join(s.notes.close(), s.lock.Close()) }
+func (s *store) unlock() error { return errors.Join(s.receipts.close(), s.lock.Close()) }
 
 // diskBytes is the size of all files of the database.
 func (s *store) diskBytes() int64 {

@@ -53,14 +53,14 @@ type Batch struct {
 
 // job is a request to execute.
 type job struct {
-	command codec.Command
-	from    codec.PeerID
-	expired bool // its session is unknown
-	expiry  bool // deletes rows that have expired
-	sweep   bool // deletes stale index rows
-	room    Room
-	noRoom  bool      // it has run, and room has not admitted its entry
-	note    *Calendar // notes the time in the log, and this calendar if it is new
+	command  codec.Command
+	from     codec.PeerID
+	expired  bool // its session is unknown
+	expiry   bool // deletes rows that have expired
+	sweep    bool // deletes stale index rows
+	room     Room
+	noRoom   bool      // it has run, and room has not admitted its entry
+	calendar *Calendar // writes the time to the log, and this calendar if it is new
 
 	// Set by reservations.
 	ticket uint64 // 0: it has not waited
@@ -95,8 +95,8 @@ func (b *Batch) Run(over func() bool) bool {
 			b.done = append(b.done, pending{command: codec.AppendCommand(nil, j.command)})
 		case j.expired:
 			b.finish(j, Entry{Result: ResultExpired})
-		case j.note != nil:
-			b.finish(j, Entry{Writes: b.calendar.change(*j.note)})
+		case j.calendar != nil:
+			b.finish(j, Entry{Writes: b.calendar.change(*j.calendar)})
 		case j.expiry:
 			if !b.chore(j, b.expire) {
 				b.expiry.due = b.now + int64(time.Second)

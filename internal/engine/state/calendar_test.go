@@ -25,7 +25,7 @@ type lone struct {
 	x     *state.Executor
 	seq   uint64
 
-	asker   time.Duration // the clock of the node that settles is ahead by that
+	asker   time.Duration // the clock of the node that confirms is ahead by that
 	refused error         // of its last step
 
 	now    time.Time       // the true time
@@ -128,9 +128,9 @@ func (l *lone) asks() bool {
 	return gap != 0
 }
 
-// settle takes some steps of a settlement, and reports whether it is done.
-func (l *lone) settle(passed bool, steps int) bool {
-	s := state.Settlement{Passed: passed}
+// confirm takes some steps of a confirmation, and reports whether it is done.
+func (l *lone) confirm(passed bool, steps int) bool {
+	s := state.Confirmation{Passed: passed}
 	for ; !s.Done && steps > 0; steps-- {
 		l.update(func(tx *state.Tx) { s, l.refused = s.Step(tx, l.now.Add(l.asker)) })
 		l.pass(time.Second)
@@ -177,7 +177,7 @@ func TestFoundedInThePast(t *testing.T) {
 	l.restart(time.Hour, 0)
 	l.pass(time.Minute)
 	require.True(t, l.asks())
-	require.True(t, l.settle(false, 1))
+	require.True(t, l.confirm(false, 1))
 	require.False(t, l.asks())
 	l.dated(0)
 	l.left("before", 23*time.Hour)
@@ -190,7 +190,7 @@ func TestFoundedInTheFuture(t *testing.T) {
 	l.restart(0, 0)
 	_, ahead := l.state.Doubts(l.local())
 	require.InDelta(t, -2*year, ahead, float64(time.Minute))
-	require.True(t, l.settle(false, 3))
+	require.True(t, l.confirm(false, 3))
 	l.dated(0)
 	l.restart(time.Hour, 0)
 	l.dated(0)
@@ -251,10 +251,10 @@ func TestConfirmedOutage(t *testing.T) {
 	l.pass(day)
 	l.left("short", 2*day)
 	require.True(t, l.asks())
-	require.False(t, l.settle(true, 2), "it is interrupted")
+	require.False(t, l.confirm(true, 2), "it is interrupted")
 	l.restart(0, 0)
-	require.True(t, l.settle(true, 20))
-	require.True(t, l.settle(true, 1))
+	require.True(t, l.confirm(true, 20))
+	require.True(t, l.confirm(true, 1))
 	require.False(t, l.asks())
 	l.dated(0)
 	for name, left := range map[string]time.Duration{"short": 0, "long": 22 * day, "new": day, "0": 2 * day, "11999": 2 * day, "large2": 12 * day} {
@@ -323,7 +323,7 @@ func TestSeveralGaps(t *testing.T) {
 	l.restart(2*day, 0)
 	l.set("fourth", 30*day)
 	require.True(t, l.asks())
-	require.True(t, l.settle(true, 5))
+	require.True(t, l.confirm(true, 5))
 	for name, left := range map[string]time.Duration{"ended": 0, "first": 18 * day, "second": 28 * day, "third": 28 * day, "fourth": 30 * day} {
 		l.left(name, left)
 	}
@@ -334,17 +334,17 @@ func TestConfirmationByAWrongClock(t *testing.T) {
 	l := newLone(t, 0)
 	l.set("key", day)
 	l.asker = -2 * year
-	require.False(t, l.settle(true, 3))
+	require.False(t, l.confirm(true, 3))
 	require.ErrorIs(t, l.refused, state.ErrWrongClock)
 	l.dated(0)
 
 	l.restart(0, -2*year)
-	require.True(t, l.settle(true, 3))
+	require.True(t, l.confirm(true, 3))
 	l.ahead[0], l.asker = 0, 0
 	l.pass(2 * time.Second)
 	l.dated(0)
 	require.False(t, l.asks())
-	require.True(t, l.settle(true, 1))
+	require.True(t, l.confirm(true, 1))
 	l.left("key", day)
 }
 
@@ -370,7 +370,7 @@ func TestExpiryKeptAfterAnOutage(t *testing.T) {
 		tx.SetLike(key+"row", nil, key+"row")
 		tx.SetLike(key+"entry", nil, key+"row")
 	})
-	require.True(t, l.settle(true, 5))
+	require.True(t, l.confirm(true, 5))
 	l.left("row", 3*day)
 	l.left("entry", 3*day)
 }

@@ -49,7 +49,7 @@ func Wall(local time.Time) int64 {
 }
 
 // leaderClock makes the group's time while this node leads. It continues from the last
-// entry, and approaches the voters' clocks by one percent. So a lease lasts nearly as long as
+// entry, and approaches the voters' clocks by one percent. So a lock lease lasts nearly as long as
 // its holder expects, whichever node leads.
 type leaderClock struct {
 	group int64     // the group's time, in Unix nanoseconds, …
@@ -58,12 +58,12 @@ type leaderClock struct {
 	led   time.Time // when an earlier leadership of this node last used its clock; zero: never
 
 	voters  Voters
-	watched bool          // the leader is told the voters' clocks, so it notes the time in the log
+	watched bool          // the leader is told the voters' clocks, so it writes the time to the log
 	stopped bool          // this leadership has ended a time in which no voter ran
 	owed    bool          // the group's time has jumped, and no entry has that yet
 	lag     time.Duration // of the calendar at the beginning; the date makes it up
 	offset  time.Duration // of the calendar then
-	noted   int64         // the group's time of the last note
+	wroteAt int64         // the group's time of the last such write
 }
 
 // next returns the clock of the next leadership.
@@ -83,10 +83,10 @@ const (
 	holdTime = 10 * time.Second
 	// doubtTime is the longest step of wall clocks that is believed without a witness.
 	doubtTime = 24 * time.Hour
-	// noteEvery is the longest time without an entry. So the next start can tell an idle group from one that was down.
-	noteEvery = time.Hour
-	// noteRetry is the time after which a note is repeated that the log may have refused.
-	noteRetry = time.Second
+	// writeEvery is the longest time without an entry. So the next start can tell an idle group from one that was down.
+	writeEvery = time.Hour
+	// writeRetry is the time after which a write of the time is repeated that the log may have refused.
+	writeRetry = time.Second
 )
 
 // wall returns what the voters' clocks show, or else this node's.
@@ -132,10 +132,10 @@ func (c *leaderClock) begin(s *State, calendar *Calendar, own int64, local time.
 	s.leads(c.group, local)
 }
 
-// note returns the calendar for an entry that the leader should write now, if there is one. last is the time of the newest
+// dueWrite returns the calendar for an entry that the leader should write now, if there is one. last is the time of the newest
 // entry. Call now before.
-func (c *leaderClock) note(calendar *Calendar, last int64, local time.Time) (next Calendar, due bool) {
-	if !c.watched || c.group-c.noted < int64(noteRetry) {
+func (c *leaderClock) dueWrite(calendar *Calendar, last int64, local time.Time) (next Calendar, due bool) {
+	if !c.watched || c.group-c.wroteAt < int64(writeRetry) {
 		return next, false
 	}
 	if next = *calendar; c.lag > 0 && next.Offset == c.offset {
@@ -145,7 +145,7 @@ func (c *leaderClock) note(calendar *Calendar, last int64, local time.Time) (nex
 	if !c.voters.Local.IsZero() || c.stopped || next.Follow || step < 0 && next.owed(0) > 0 {
 		next.follow(step, c.group)
 	}
-	idle := last != 0 && c.group-max(last, c.noted) >= int64(noteEvery)
+	idle := last != 0 && c.group-max(last, c.wroteAt) >= int64(writeEvery)
 	return next, next != *calendar || c.owed || idle
 }
 

@@ -172,7 +172,7 @@ func (x *Executor) Add(b *Batch, from codec.PeerID, commands [][]byte) bool {
 var groupCommand = codec.Command{Session: GroupSession, Seq: 1, Low: 1}
 
 // Clocks takes notice of the voters' wall clocks. Call it before Lead, and each second while this node leads: an executor
-// that is told them follows their steps, and notes the time in the log of an idle group.
+// that is told them follows their steps, and writes the time to the log of an idle group.
 func (x *Executor) Clocks(v Voters) { x.clock.voters, x.clock.watched = v, true }
 
 // Begin returns a new batch, which has to run before the next one begins. If rows have
@@ -192,9 +192,9 @@ func (x *Executor) Begin(local time.Time) (*Batch, error) {
 		b.changes = append(b.changes, x.pending[i].change)
 		b.schemas.ahead(&x.pending[i].change)
 	}
-	if next, due := x.clock.note(&x.calendar, x.state.at.Time, local); due {
-		x.clock.owed, x.clock.noted = false, now
-		b.jobs = slices.Insert(b.jobs, 0, job{note: new(next), command: groupCommand})
+	if next, due := x.clock.dueWrite(&x.calendar, x.state.at.Time, local); due {
+		x.clock.owed, x.clock.wroteAt = false, now
+		b.jobs = slices.Insert(b.jobs, 0, job{calendar: new(next), command: groupCommand})
 	}
 	if x.expiry.due != 0 && x.expiry.due <= now && !x.clock.holds(local) {
 		b.jobs = append(b.jobs, job{expiry: true, command: groupCommand})
@@ -214,7 +214,7 @@ func (x *Executor) Due(local time.Time) (time.Duration, bool) {
 		return 0, false
 	}
 	now, d := x.clock.now(x.state, &x.calendar, local), time.Duration(math.MaxInt64)
-	if _, due := x.clock.note(&x.calendar, x.state.at.Time, local); due || x.expiry.due == 0 && !waits && !sweeps {
+	if _, due := x.clock.dueWrite(&x.calendar, x.state.at.Time, local); due || x.expiry.due == 0 && !waits && !sweeps {
 		return 0, due
 	}
 	if x.expiry.due != 0 {

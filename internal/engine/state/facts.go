@@ -63,7 +63,7 @@ var errOperator = errors.New("only members with the right to operate the group c
 // errOpen says that a transaction in an open group would admit nodes.
 var errOpen = errors.New("the group is not restricted: each holder of its key can join")
 
-// factTime is how long a fact is known. So a member that was removed may return for that long. A live ephemeral one notes
+// factTime is how long a fact is known. So a member that was removed may return for that long. A live ephemeral one writes
 // that again.
 const factTime = 30 * 24 * time.Hour
 

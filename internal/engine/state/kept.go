@@ -54,8 +54,8 @@ func (t *Tx) keptIn(writes []Write) keptWrites {
 	return keptWrites{t.Now.UnixNano(), bits}
 }
 
-// noteKept adds the read that names the writes which keep an expiry.
-func (t *Tx) noteKept(q *Request) {
+// addKeptRead adds the read that names the writes which keep an expiry.
+func (t *Tx) addKeptRead(q *Request) {
 	if k := t.keptIn(q.Writes); k.bits != nil {
 		q.Reads.key(string(append(binary.AppendUvarint([]byte{keptKey}, uint64(k.since)), k.bits...)))
 	}

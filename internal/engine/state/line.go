@@ -26,17 +26,17 @@ const maxLines = 1000
 
 // Turn reports whether the node that has called the procedure may take one of n free things, such as jobs. It
 // may not if as many other nodes have waited longer. Then it waits in the line, too, and asks again. Nodes that
-// have not come for a time of patience, although something was free, lose their places.
+// have not come within the timeout, although something was free, lose their places.
 //
 // Turn only reports whether n > 0 if the procedure does not run on the leader, or if no row can have such a long name.
-func (t *Tx) Turn(name string, n int, patience time.Duration) bool {
+func (t *Tx) Turn(name string, n int, timeout time.Duration) bool {
 	t.check()
 	if t.lines == nil || len(name) > maxKey {
 		return n > 0
 	}
 	t.lines.mu.Lock()
 	defer t.lines.mu.Unlock()
-	return t.lines.turn(name, t.caller, n, t.Now.UnixNano(), int64(patience))
+	return t.lines.turn(name, t.caller, n, t.Now.UnixNano(), int64(timeout))
 }
 
 // Freed starts the time in which the first node of a line has to come.
@@ -52,7 +52,7 @@ func (t *Tx) Freed(name string) {
 	}
 }
 
-func (all *lines) turn(name string, peer codec.PeerID, n int, now, patience int64) bool {
+func (all *lines) turn(name string, peer codec.PeerID, n int, now, timeout int64) bool {
 	l := all.of[name]
 	if l == nil {
 		if n > 0 {
@@ -74,7 +74,7 @@ func (all *lines) turn(name string, peer codec.PeerID, n int, now, patience int6
 		l.free = 0
 	case l.free == 0:
 		l.free = now
-	case now-l.free >= patience:
+	case now-l.free >= timeout:
 		delete(all.of, name)
 		return true
 	}

@@ -188,8 +188,8 @@ func (s *State) Kept() (rows Copy, at Position, err error) {
 	return rows, at, nil
 }
 
-// Look returns the position of rows, or zero if they have none. settled is false if Origin would return something.
-func Look(rows Rows) (at Position, settled bool, err error) {
+// Look returns the position of rows, or zero if they have none. aligned is false if Origin would return something.
+func Look(rows Rows) (at Position, aligned bool, err error) {
 	err = Protect(func() error {
 		if data, ok := rows.Get(string([]byte{appliedKey})); ok {
 			if err := at.parse(data); err != nil {
@@ -197,10 +197,10 @@ func Look(rows Rows) (at Position, settled bool, err error) {
 			}
 		}
 		_, from := rows.Get(string([]byte{originKey}))
-		settled = !from
+		aligned = !from
 		return nil
 	})
-	return at, settled, err
+	return at, aligned, err
 }
 
 // Ended reports whether a request has ended, or its client session was forgotten. Only the goroutine that

@@ -294,7 +294,7 @@ func expireAt(writes []Write, kept keptWrites, now int64, c *Calendar) []Write {
 // Request returns the transaction as an encoded Update for the leader.
 func (t *Tx) Request(version uint64) []byte {
 	q := &Request{Version: version, Reads: *t.reads, Reserve: t.Reserve, Writes: t.writes()}
-	t.noteKept(q)
+	t.addKeptRead(q)
 	b := q.Append(nil)
 	if over := len(b) - codec.MaxCommand; over > 0 {
 		q.Reads.join(len(b) - len((&Request{Version: version, Reserve: t.Reserve, Writes: q.Writes}).Append(nil)) - over)

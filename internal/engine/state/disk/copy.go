@@ -42,13 +42,13 @@ func DropCopies(fs vfs.FS, root string) bool {
 }
 
 // look is state.Look for the present rows.
-func (d *Store) look() (at state.Position, settled bool, err error) {
+func (d *Store) look() (at state.Position, aligned bool, err error) {
 	rows, err := d.Snapshot()
 	if err != nil {
 		return at, false, err
 	}
-	at, settled, err = state.Look(rows)
-	return at, settled, errors.Join(err, rows.Close())
+	at, aligned, err = state.Look(rows)
+	return at, aligned, errors.Join(err, rows.Close())
 }
 
 // Kept returns the newest copy.

@@ -334,9 +334,9 @@ func CheckFormat(fs vfs.FS, root string) error {
 	return nil // Open reports other errors
 }
 
-// Look returns the position of the rows in a directory that no program uses. settled is false if they come
+// Look returns the position of the rows in a directory that no program uses. aligned is false if they come
 // from other members, and the log does not continue them yet. Look changes nothing.
-func Look(fs vfs.FS, root string) (at state.Position, settled bool, err error) {
+func Look(fs vfs.FS, root string) (at state.Position, aligned bool, err error) {
 	h := readHome(fs, root)
 	list, err := h.numbers("")
 	if err != nil {
@@ -353,6 +353,6 @@ func Look(fs vfs.FS, root string) (at state.Position, settled bool, err error) {
 	if err != nil {
 		return at, false, err
 	}
-	at, settled, err = store.look()
-	return at, settled, errors.Join(err, store.db.Close())
+	at, aligned, err = store.look()
+	return at, aligned, errors.Join(err, store.db.Close())
 }

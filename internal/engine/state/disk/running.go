@@ -13,20 +13,20 @@ import (
 	"github.com/logmesh/logmesh/codec"
 )
 
-// watchdog finds calls that end the process. After a start that follows no clean stop, it notes in
+// watchdog finds calls that end the process. After a start that follows no clean stop, it records in
 // a file which call runs, until watchedCalls have ended well. Otherwise a call costs nothing. The
 // file is not synced: it has to outlive the process, not the machine.
 type watchdog struct {
-	mu   sync.Mutex
-	file vfs.File // nil: it is closed
-	note note
+	mu     sync.Mutex
+	file   vfs.File // nil: it is closed
+	record record
 
 	left    atomic.Int64 // calls to watch
 	watches atomic.Bool  // the file names a call
 }
 
-// note is the content of the file, in little-endian order.
-type note struct {
+// record is the content of the file, in little-endian order.
+type record struct {
 	Open  uint64 // 1 while the store is open
 	Call  call   // the running one; zero: none is watched
 	Fatal [8]struct {
@@ -47,14 +47,14 @@ func openWatchdog(fs vfs.FS, name string) (*watchdog, error) {
 		return nil, err
 	}
 	r := &watchdog{file: f}
-	b := make([]byte, binary.Size(r.note))
+	b := make([]byte, binary.Size(r.record))
 	if _, err := f.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
 		return nil, errors.Join(fmt.Errorf("read %s: %w", name, err), f.Close())
 	}
-	if _, err := binary.Decode(b, binary.LittleEndian, &r.note); err != nil {
+	if _, err := binary.Decode(b, binary.LittleEndian, &r.record); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	n := &r.note
+	n := &r.record
 	if n.Call != (call{}) {
 		i := 0
 		for i < len(n.Fatal)-1 && n.Fatal[i].Call != n.Call {
@@ -78,7 +78,7 @@ func openWatchdog(fs vfs.FS, name string) (*watchdog, error) {
 	return r, nil
 }
 
-// write notes the running call. A procedure that Close has not waited for may end later: then write does nothing.
+// write records the running call. A procedure that Close has not waited for may end later: then write does nothing.
 func (r *watchdog) write(c call) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -90,7 +90,7 @@ func (r *watchdog) write(c call) error {
 
 // store writes the file. The caller holds the lock.
 func (r *watchdog) store(c call) error {
-	n := r.note
+	n := r.record
 	n.Call = c
 	b, err := binary.Append(nil, binary.LittleEndian, &n)
 	if err == nil {
@@ -99,11 +99,11 @@ func (r *watchdog) store(c call) error {
 	return err
 }
 
-// close notes a clean stop.
+// close records a clean stop.
 func (r *watchdog) close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.note.Open = 0
+	r.record.Open = 0
 	err := errors.Join(r.store(call{}), r.file.Close())
 	r.file = nil
 	return err
@@ -117,7 +117,7 @@ func (d *Store) Begins(session codec.SessionID, seq uint64) (deaths uint64, err 
 		return 0, nil
 	}
 	c := call{uint64(session), seq}
-	for _, x := range r.note.Fatal {
+	for _, x := range r.record.Fatal {
 		if x.Call == c {
 			deaths = x.Deaths
 		}

@@ -63,7 +63,7 @@ func (v *vacancies) replace(i, j int, parts []vacancy) {
 	}
 }
 
-// add notes that a snapshot of an epoch has no rows from <= key < to.
+// add records that a snapshot of an epoch has no rows from <= key < to.
 func (v *vacancies) add(from, to string, epoch uint64) {
 	if from >= to {
 		return

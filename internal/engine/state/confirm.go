@@ -31,7 +31,7 @@ type overdue struct {
 	from   string
 }
 
-// Doubts returns what an operator has to settle. gap is the length of the gaps in which a row would have expired, or 0.
+// Doubts returns what an operator has to confirm. gap is the length of the gaps in which a row would have expired, or 0.
 // ahead is how much this node's wall clock is ahead of the date, if they differ by more than a day. Any goroutine may call it.
 func (s *State) Doubts(local time.Time) (gap, ahead time.Duration) {
 	tx, view, err := s.begin(local, nil, true)
@@ -74,12 +74,12 @@ func (t *Tx) wallAhead(local time.Time) time.Duration {
 	return 0
 }
 
-// ErrWrongClock says that the voters' clocks contradict that of a Settlement.
+// ErrWrongClock says that the voters' clocks contradict that of a Confirmation.
 var ErrWrongClock = errors.New("the clock of this node differs by more than a day from those of the voters: set it, or ask another node")
 
-// Settlement is an operator's word that a wall clock is right. It takes one transaction after the other, and may be
+// Confirmation is an operator's word that a wall clock is right. It takes one transaction after the other, and may be
 // begun again at any time.
-type Settlement struct {
+type Confirmation struct {
 	// Passed says that the time of the gaps has passed. The rows from before them then lose that much of their lifetimes.
 	Passed bool
 	// Done says that no step is left, and Changed that a step has changed the calendar.
@@ -90,9 +90,9 @@ type Settlement struct {
 	from   string // the next index row; empty: the first
 }
 
-// Step makes the writes of the next transaction, and returns the settlement after its commit. local is the right clock.
+// Step makes the writes of the next transaction, and returns the confirmation after its commit. local is the right clock.
 // The error is ErrNotYet while the leader has to move the date, or ErrWrongClock.
-func (s Settlement) Step(t *Tx, local time.Time) (Settlement, error) {
+func (s Confirmation) Step(t *Tx, local time.Time) (Confirmation, error) {
 	t.reads.key(calendarKey)
 	c := calendarIn(t.base)
 	switch differs := t.wallAhead(local) != 0; {
@@ -116,7 +116,7 @@ func (s Settlement) Step(t *Tx, local time.Time) (Settlement, error) {
 
 // shorten takes the gaps off the lifetimes of some rows. The leader marks what it writes, so no row loses them twice. It
 // returns true if it has written nothing, and no row is left.
-func (s *Settlement) shorten(t *Tx, c *Calendar) (done bool) {
+func (s *Confirmation) shorten(t *Tx, c *Calendar) (done bool) {
 	n, done := 0, true
 	t.base.Scan(s.from, lastIndexRow, false, func(index string, _ []byte) bool {
 		if s.from, n = index, n+1; n > scanRows {

@@ -24,91 +24,91 @@ import (
 // the log at their last sync, and the checksums up to there.
 //
 // Pebble cannot distinguish damage near the end of these files from a write that a
-// crash cut off. It then continues with an older state. A note is written after its
-// sync, so the noted bytes must be in the file. Notes on a manifest are synced. Notes on a
+// crash cut off. It then continues with an older state. A receipt is written after its
+// sync, so the bytes that it covers must be in the file. Receipts for a manifest are synced. Receipts for a
 // log are not, because that would double the syncs of every commit. They survive
 // the end of the process, and often a loss of power.
 //
-// Each kind has two notes, which are written in turn, so that one is always
-// intact. A damaged note is ignored, because the other one is right.
+// Each kind has two receipts, which are written in turn, so that one is always
+// intact. A damaged receipt is ignored, because the other one is right.
 const syncedFile = "SYNCED"
 
-// notingFS is a file system that writes the notes of the database in dir.
-type notingFS struct {
+// receiptFS is a file system that writes the receipts of the database in dir.
+type receiptFS struct {
 	vfs.FS
 	dir string
 
 	mu   sync.Mutex
 	file vfs.File // nil: not made yet
-	turn [noteKinds]int
+	turn [receiptKinds]int
 }
 
 const (
-	noteManifest = iota
-	noteLog
-	noteKinds
+	receiptManifest = iota
+	receiptLog
+	receiptKinds
 )
 
-// noteSize is the size of a note in bytes, with its own checksum.
-const noteSize = 3*8 + sumSize
+// receiptSize is the size of a receipt in bytes, with its own checksum.
+const receiptSize = 3*8 + sumSize
 
-// note describes the synced part of a file.
-type note struct {
-	Number uint64 // of the file, in its name; 0: there is no note
+// receipt describes the synced part of a file.
+type receipt struct {
+	Number uint64 // of the file, in its name; 0: there is no receipt
 	Length uint64
 	Sum    uint64 // CRC-32C
 }
 
-// noteKind returns the kind of notes for a file of the database, and the file's
+// receiptKind returns the kind of receipts for a file of the database, and the file's
 // number.
-func noteKind(name string) (kind int, number uint64, ok bool) {
+func receiptKind(name string) (kind int, number uint64, ok bool) {
 	text, ok := strings.CutPrefix(name, "MANIFEST-")
 	if !ok {
-		kind = noteLog
+		kind = receiptLog
 		text, ok = strings.CutSuffix(name, ".log")
 	}
 	number, err := strconv.ParseUint(text, 10, 64)
 	return kind, number, ok && err == nil
 }
 
-func noteName(kind int, number uint64) string {
-	if kind == noteManifest {
+func receiptName(kind int, number uint64) string {
+	if kind == receiptManifest {
 		return fmt.Sprintf("MANIFEST-%06d", number)
 	}
 	return fmt.Sprintf("%06d.log", number)
 }
 
-func noteKey(kind, turn int) []byte { return fmt.Appendf(nil, "%s %d %d", syncedFile, kind, turn) }
+func receiptKey(kind, turn int) []byte { return fmt.Appendf(nil, "%s %d %d", syncedFile, kind, turn) }
 
-// readNotes returns the intact notes in dir.
-func readNotes(disk vfs.FS, dir string) (notes [noteKinds][2]note, err error) {
+// readReceipts returns the intact receipts in dir.
+func readReceipts(disk vfs.FS, dir string) (receipts [receiptKinds][2]receipt, err error) {
 	data, err := readFile(disk, disk.PathJoin(dir, syncedFile))
-	for kind := range notes {
-		for turn := range notes[kind] {
-			if len(data) < noteSize {
-				return notes, err
+	for kind := range receipts {
+		for turn := range receipts[kind] {
+			if len(data) < receiptSize {
+				return receipts, err
 			}
-			if body, err := bodyOf(noteKey(kind, turn), data[:noteSize]); err == nil {
-				notes[kind][turn], _ = readFixed[note](body)
+			if body, err := bodyOf(receiptKey(kind, turn), data[:receiptSize]); err == nil {
+				receipts[kind][turn], _ = readFixed[receipt](body)
 			}
-			data = data[noteSize:]
+			data = data[receiptSize:]
 		}
 	}
-	return notes, err
+	return receipts, err
 }
 
-// put writes a note over the older one of its kind.
-func (w *notingFS) put(kind int, n note) error {
+// put writes a receipt over the older one of its kind.
+func (w *receiptFS) put(kind int, n receipt) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	turn := w.turn[kind]
 	w.turn[kind] = 1 - turn
-	return w.write(kind, turn, n, kind == noteManifest)
+	return w.write(kind, turn, n, kind == receiptManifest)
 }
 
-// write makes the file if necessary. Notes of an earlier run remain valid while their
+// write makes the file if necessary. Receipts of an earlier run remain valid while their
 // files exist.
-func (w *notingFS) write(kind, turn int, n note, sync bool) (err error) {
+func (w *receiptFS) write(kind, turn int, n receipt, sync bool) (err error) {
 	if w.file == nil {
 		if w.file, err = w.FS.OpenReadWrite(w.FS.PathJoin(w.dir, syncedFile), vfs.WriteCategoryUnspecified); err != nil {
 			return err
@@ -117,14 +117,14 @@ func (w *notingFS) write(kind, turn int, n note, sync bool) (err error) {
 			return err
 		}
 	}
-	_, err = w.file.WriteAt(withSum(noteKey(kind, turn), fixed(n)), int64(2*kind+turn)*noteSize)
+	_, err = w.file.WriteAt(withSum(receiptKey(kind, turn), fixed(n)), int64(2*kind+turn)*receiptSize)
 	if err == nil && sync {
 		err = w.file.Sync()
 	}
 	return err
 }
 
-func (w *notingFS) close() error {
+func (w *receiptFS) close() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.file == nil {
@@ -135,23 +135,23 @@ func (w *notingFS) close() error {
 	return file.Close()
 }
 
-// checkNotes compares the files of the database with their notes. After a clean stop
+// checkReceipts compares the files of the database with their receipts. After a clean stop
 // it skips the logs, because the stop flushed everything to tables.
-func (s *store) checkNotes() error {
+func (s *store) checkReceipts() error {
 	_, clean, err := readMarker(s.fs, s.root)
 	if err != nil && !isDamageError(err) {
 		return err
 	}
-	notes, err := readNotes(s.fs, s.dir)
+	receipts, err := readReceipts(s.fs, s.dir)
 	if err != nil {
 		return err
 	}
-	for kind := range notes {
-		for _, n := range notes[kind] {
-			if n.Number == 0 || kind == noteLog && clean {
+	for kind := range receipts {
+		for _, n := range receipts[kind] {
+			if n.Number == 0 || kind == receiptLog && clean {
 				continue
 			}
-			if err := n.check(s.fs, s.dir, noteName(kind, n.Number)); err != nil {
+			if err := n.check(s.fs, s.dir, receiptName(kind, n.Number)); err != nil {
 				return err
 			}
 		}
@@ -161,7 +161,7 @@ func (s *store) checkNotes() error {
 
 // check verifies the synced part of a file. A missing file is no error here:
 // Pebble itself reports the missing files that it needs.
-func (n note) check(disk vfs.FS, dir, name string) error {
+func (n receipt) check(disk vfs.FS, dir, name string) error {
 	f, err := disk.Open(disk.PathJoin(dir, name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -180,17 +180,17 @@ func (n note) check(disk vfs.FS, dir, name string) error {
 	return nil
 }
 
-func (w *notingFS) Unwrap() vfs.FS { return w.FS }
+func (w *receiptFS) Unwrap() vfs.FS { return w.FS }
 
-// Create deletes the notes on an older file with the same name. There is one if the
+// Create deletes the receipts for an older file with the same name. There is one if the
 // creation of a database was interrupted.
-func (w *notingFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+func (w *receiptFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if kind, number, ok := w.kind(name); ok {
-		notes, err := readNotes(w.FS, w.dir)
+		receipts, err := readReceipts(w.FS, w.dir)
 		w.mu.Lock()
-		for turn, n := range notes[kind] {
+		for turn, n := range receipts[kind] {
 			if n.Number == number && err == nil {
-				err = w.write(kind, turn, note{}, true)
+				err = w.write(kind, turn, receipt{}, true)
 			}
 		}
 		w.mu.Unlock()
@@ -202,63 +202,63 @@ func (w *notingFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error
 	return w.wrap(name, file, err)
 }
 
-func (w *notingFS) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (vfs.File, error) {
+func (w *receiptFS) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	file, err := w.FS.ReuseForWrite(oldname, newname, c)
 	return w.wrap(newname, file, err)
 }
 
-// kind is noteKind for a path. Only files in dir have notes.
-func (w *notingFS) kind(path string) (kind int, number uint64, ok bool) {
-	kind, number, ok = noteKind(w.FS.PathBase(path))
+// kind is receiptKind for a path. Only files in dir have receipts.
+func (w *receiptFS) kind(path string) (kind int, number uint64, ok bool) {
+	kind, number, ok = receiptKind(w.FS.PathBase(path))
 	return kind, number, ok && w.FS.PathDir(path) == w.dir
 }
 
-// wrap returns file, wrapped in a notedFile if it is a manifest or a log.
-func (w *notingFS) wrap(path string, file vfs.File, err error) (vfs.File, error) {
+// wrap returns file, wrapped in a receiptFile if it is a manifest or a log.
+func (w *receiptFS) wrap(path string, file vfs.File, err error) (vfs.File, error) {
 	kind, number, ok := w.kind(path)
 	if err != nil || !ok {
 		return file, err
 	}
-	if kind == noteLog {
+	if kind == receiptLog {
 		if file, err = newZeroedFile(file); err != nil {
 			return nil, err
 		}
 	}
-	return &notedFile{File: file, kind: kind, w: w, note: note{Number: number}}, nil
+	return &receiptFile{File: file, kind: kind, w: w, receipt: receipt{Number: number}}, nil
 }
 
-// notedFile is a manifest or log that is being written. Each sync writes a note. After
+// receiptFile is a manifest or log that is being written. Each sync writes a receipt. After
 // a failed write there is no sync: see frozenFS.
-type notedFile struct {
+type receiptFile struct {
 	vfs.File
 	kind int
-	w    *notingFS
+	w    *receiptFS
 
-	mu   sync.Mutex
-	note note
+	mu      sync.Mutex
+	receipt receipt
 }
 
 // Write computes the checksum first, because a file system in memory may
 // overwrite p to detect callers that keep it.
-func (f *notedFile) Write(p []byte) (int, error) {
+func (f *receiptFile) Write(p []byte) (int, error) {
 	f.mu.Lock()
-	next := f.note
+	next := f.receipt
 	f.mu.Unlock()
 	next.Length += uint64(len(p))
 	next.Sum = uint64(crc32.Update(uint32(next.Sum), castagnoli, p)) //nolint:gosec // was one
 	n, err := f.File.Write(p)
 	f.mu.Lock()
-	f.note = next
+	f.receipt = next
 	f.mu.Unlock()
 	return n, err
 }
 
-func (f *notedFile) Sync() error     { return f.sync(f.File.Sync) }
-func (f *notedFile) SyncData() error { return f.sync(f.File.SyncData) }
+func (f *receiptFile) Sync() error     { return f.sync(f.File.Sync) }
+func (f *receiptFile) SyncData() error { return f.sync(f.File.SyncData) }
 
-func (f *notedFile) sync(do func() error) error {
+func (f *receiptFile) sync(do func() error) error {
 	f.mu.Lock()
-	n := f.note
+	n := f.receipt
 	f.mu.Unlock()
 	if err := do(); err != nil {
 		return err
