@@ -161,7 +161,7 @@ func (g *Group) bondFailed(p peer.ID, err error) error {
 // serveBond is the listener's side.
 func (n *Net) serveBond(s network.Stream) network.StreamErrorCode {
 	p := s.Conn().RemotePeer()
-	gate := n.gate(p, n.known, n.strange)
+	gate := n.gate(p, n.known, n.strangers)
 	if !gate.enter(p) {
 		return codeBusy
 	}

@@ -20,8 +20,8 @@ const (
 	callsOfPeer  = 128 // at a time, from one peer in one group
 	callsInAll   = 1024
 
-	strangeCalls      = 2 // at a time, from one peer without a right in the group
-	strangeCallsInAll = 64
+	strangerCalls      = 2 // at a time, from one peer without a right in the group
+	strangerCallsInAll = 64
 )
 
 // since has the version of the protocol that brought a question, if it is not the first one.
@@ -83,7 +83,7 @@ func (g *Group) call(ctx context.Context, p peer.ID, m codec.Message) (answer co
 // serveCall reads one question and writes what the Handler answers.
 func serveCall(s *stream, _ codec.RaftOpen) network.StreamErrorCode {
 	g := s.group
-	gate := g.strange
+	gate := g.strangers
 	if g.linked(s.bond.peer, (*link).entitled) {
 		gate = g.calls
 	}

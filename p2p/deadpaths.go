@@ -110,7 +110,7 @@ func (ps *paths) dialBeside(ctx context.Context, p peer.ID) {
 		attempt, cancel := context.WithTimeout(ctx, circuitTime+20*n.liveness.roundTrip(p))
 		err := firstOf(attempt, relayDelay, []dial{
 			func(ctx context.Context) error { return firstOf(ctx, 3*relayDelay, dials) },
-			func(ctx context.Context) error { return n.dialPlainly(ctx, p, dialled, take) },
+			func(ctx context.Context) error { return n.dialWithoutPunch(ctx, p, dialled, take) },
 		})
 		if cancel(); err == nil {
 			sleep(ctx, dialTimeout) // the next check ends ctx

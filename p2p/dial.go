@@ -24,9 +24,9 @@ const (
 	// guessDelay is the head start of direct addresses if nothing suggests a NAT. QUIC has its turn within it.
 	guessDelay = 2 * quicDelay
 	// circuitTime bounds the dial of a circuit, beside twenty round trips to its relay.
-	circuitTime   = 3 * time.Second
-	maxResolved   = 4 // addresses of one DNS name
-	maxPlainAddrs = 6 // of each transport in dialPlainly
+	circuitTime    = 3 * time.Second
+	maxResolved    = 4 // addresses of one DNS name
+	maxDirectAddrs = 6 // of each transport in dialWithoutPunch
 )
 
 // connect makes a connection if there is none. It tries relays while the direct addresses do not answer, and once more
@@ -245,9 +245,9 @@ func (n *Net) addrDials(p peer.ID, addrs []ma.Multiaddr, take func(transport.Cap
 	return dials
 }
 
-// dialPlainly dials some direct addresses of a connected peer, those of TCP first, but not those in except. It leaves out
+// dialWithoutPunch dials some direct addresses of a connected peer, those of TCP first, but not those in except. It leaves out
 // QUIC for a hidden peer, which would be a punch by accident.
-func (n *Net) dialPlainly(ctx context.Context, p peer.ID, except []ma.Multiaddr, take func(transport.CapableConn) error) error {
+func (n *Net) dialWithoutPunch(ctx context.Context, p peer.ID, except []ma.Multiaddr, take func(transport.CapableConn) error) error {
 	hidden := n.namesRelay(p)
 	var addrs []ma.Multiaddr
 	for _, addr := range directAddrs(slices.Concat(n.addrsOf(p, nil), n.host.Peerstore().Addrs(p))) {
@@ -261,7 +261,7 @@ func (n *Net) dialPlainly(ctx context.Context, p peer.ID, except []ma.Multiaddr,
 	over := func(quic bool) dial {
 		some := slices.DeleteFunc(slices.Clone(addrs), func(a ma.Multiaddr) bool { return isQUIC(a) != quic })
 		return func(ctx context.Context) error {
-			return firstOf(ctx, checkEvery/8, n.addrDials(p, some[:min(len(some), maxPlainAddrs)], take))
+			return firstOf(ctx, checkEvery/8, n.addrDials(p, some[:min(len(some), maxDirectAddrs)], take))
 		}
 	}
 	return firstOf(ctx, quicDelay/2, []dial{over(false), over(true)})

@@ -17,7 +17,7 @@ import (
 
 const (
 	// silence is the time after which a node that announces nothing more and is not connected
-	// counts as gone. Nodes announce themselves every 10 s; for plain nodes in a crowd, see crowd.go.
+	// counts as gone. Nodes announce themselves every 10 s; for passive nodes in a crowd, see crowd.go.
 	silence = 35 * time.Second
 	// acquaintances is the number of connections below which a node connects to others that
 	// announce themselves. So the network holds together when some nodes fail, and the nodes
@@ -48,7 +48,7 @@ type entry struct {
 	services []string
 	groups   []codec.GroupTag
 	heard    time.Time
-	plain    bool // see isPlain
+	passive  bool // see isPassive
 	older    bool // its program expects an announcement of each node every 10 s
 }
 
@@ -60,7 +60,7 @@ func newDirectory() *directory {
 func newEntry(p peer.ID, m *codec.Announcement, now time.Time) *entry {
 	return &entry{
 		name: m.Peer, seq: m.Seq, addrs: dialable(p, m.Addrs), tags: m.Tags, services: m.Services, groups: m.Groups, heard: now,
-		plain: isPlain(m), older: m.Version < codec.RestrictedVersion,
+		passive: isPassive(m), older: m.Version < codec.RestrictedVersion,
 	}
 }
 
@@ -118,12 +118,12 @@ func (d *directory) forget(now time.Time, connected func(peer.ID) bool) (changed
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	before := len(d.nodes)
-	plainSilence := max(silence, plainMissed*d.plainEveryLocked())
+	passiveSilence := max(silence, passiveMissed*d.passiveEveryLocked())
 	older := false
 	maps.DeleteFunc(d.nodes, func(p peer.ID, e *entry) bool {
 		older = older || e.older
 		quiet := now.Sub(e.heard)
-		return quiet > silence && (!e.plain || quiet > plainSilence) && !connected(p)
+		return quiet > silence && (!e.passive || quiet > passiveSilence) && !connected(p)
 	})
 	d.older = older
 	return len(d.nodes) < before
@@ -283,7 +283,7 @@ func (n *Net) connectPeers() {
 		for _, p := range n.nodes.allLost() {
 			dial(p)
 		}
-		if round%3 == 0 && n.needsConnections() && len(n.dials) < strangeDials/2 {
+		if round%3 == 0 && n.needsConnections() && len(n.dials) < strangerDials/2 {
 			for p := range n.nodes.all() { // in random order
 				// In a crowd, circuits to acquaintances would only load the relays.
 				if !n.connected(p) && (n.nodes.count() <= crowd || !n.namesRelay(p)) {

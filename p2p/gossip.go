@@ -71,7 +71,7 @@ func newGossip(n *Net) (*gossip, error) {
 		pubsub.WithSubscriptionFilter(f),
 		pubsub.WithPeerScore(scores()),
 		pubsub.WithRawTracer(tracer),
-		pubsub.WithLogger(slog.New(demoted{n.plain.Handler()}).With("subsystem", "gossip")),
+		pubsub.WithLogger(slog.New(demoted{n.baseLog.Handler()}).With("subsystem", "gossip")),
 	)
 	if err != nil {
 		return nil, err

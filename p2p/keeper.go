@@ -27,7 +27,7 @@ func (g *Group) keepLocked(l *link) {
 // when the link is new or the bond was lost, and then with a backoff. The backoff
 // is long after a refusal, and for strangers.
 func (g *Group) keep(l *link) {
-	waits, strange := dialBackoff(), strangeBackoff()
+	waits, strangerWaits := dialBackoff(), strangerBackoff()
 	polite := true
 	for {
 		g.mu.Lock()
@@ -37,11 +37,11 @@ func (g *Group) keep(l *link) {
 			g.mu.Unlock()
 			return
 		}
-		b, changed, bootstrap, rest, stranger, distant := l.bond, l.changed, l.bootstrap, g.restLocked(l), l.stranger(), g.distantLocked(l)
+		b, changed, bootstrap, refusedFor, stranger, distant := l.bond, l.changed, l.bootstrap, g.backoffLocked(l), l.stranger(), g.distantLocked(l)
 		if b != nil || distant {
 			l.failing = failing{}
 		}
-		l.trying, l.distant = b == nil && rest <= 0 && !distant, distant
+		l.trying, l.distant = b == nil && refusedFor <= 0 && !distant, distant
 		member := l.member
 		g.mu.Unlock()
 		switch {
@@ -56,14 +56,14 @@ func (g *Group) keep(l *link) {
 			g.pause(0, changed, l.poke) // see findNeighbour
 		case distant:
 			g.pause(jitter(forgetStranger), changed, l.poke)
-		case rest > 0:
-			g.pause(rest, changed, nil)
+		case refusedFor > 0:
+			g.pause(refusedFor, changed, nil)
 		case polite && !bootstrap && g.dialsSecond(l.peer, member):
 			polite = false
 			g.pause(dialDelay+rand.N(dialDelay), changed, nil)
 		case stranger:
 			if !g.bondStranger(l) {
-				g.pause(strange.wait(), changed, l.poke)
+				g.pause(strangerWaits.wait(), changed, l.poke)
 			}
 		default:
 			if _, err := g.ensure(g.ctx, l.peer); err != nil {
@@ -99,11 +99,12 @@ func (g *Group) pause(d time.Duration, changed, poke <-chan struct{}) {
 
 func (g *Group) wantedLocked(l *link) bool {
 	quiet := time.Since(l.heard)
-	return l.known() || l.bond != nil || quiet < forget && !l.stranger() || quiet < forgetStranger
+	heardLately := quiet < forget && !l.stranger() || quiet < forgetStranger
+	return l.known() || l.bond != nil || heardLately
 }
 
-// restLocked returns the remaining wait after a refusal.
-func (g *Group) restLocked(l *link) time.Duration {
+// backoffLocked returns the remaining wait after a refusal.
+func (g *Group) backoffLocked(l *link) time.Duration {
 	if r := g.refused[l.peer]; r != nil {
 		return time.Until(r.until)
 	}
@@ -199,7 +200,7 @@ func (g *Group) run(l *link, a *attempt) {
 	}
 	if err != nil {
 		g.net.log.Debug("no bond", "group", g.cfg.Name, "peer", l.name, "err", err)
-		g.noteFailure(l, err)
+		g.recordFailure(l, err)
 	}
 	g.mu.Lock()
 	l.attempt = nil

@@ -18,7 +18,7 @@ type lan struct {
 func (n *Net) startLAN() error {
 	// A service name has at most 15 characters (RFC 6335, section 5.1).
 	name := "_logmesh-" + hex.EncodeToString(n.network[:3]) + "._udp"
-	service := mdns.NewMdnsService(n.host, name, lan{n, make(chan struct{}, strangeDials)})
+	service := mdns.NewMdnsService(n.host, name, lan{n, make(chan struct{}, strangerDials)})
 	if err := service.Start(); err != nil {
 		return fmt.Errorf("multicast DNS: %w", err)
 	}

@@ -36,13 +36,13 @@ func (g *gate) enter(p peer.ID) bool {
 	return true
 }
 
-// gate returns known for a bootstrap peer, a member or a bonded peer, and strange for another
+// gate returns known for a bootstrap peer, a member or a bonded peer, and strangers for another
 // peer. So strangers cannot take the room of the others.
-func (n *Net) gate(p peer.ID, known, strange *gate) *gate {
+func (n *Net) gate(p peer.ID, known, strangers *gate) *gate {
 	if n.isKnown(p) {
 		return known
 	}
-	return strange
+	return strangers
 }
 
 func (g *gate) leave(p peer.ID) {

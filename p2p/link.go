@@ -38,7 +38,7 @@ type link struct {
 	keeping   bool           // a keeper runs
 	trying    bool           // it tries to make a bond
 	distant   bool           // it waits because this node needs no bond with the peer
-	chosen    bool           // it is not distant: it says that it votes, or this node looks for the group there
+	chosen    bool           // this node wants a bond even in a crowd: the peer says that it votes, or may lead to the group
 	poke      chan struct{}  // makes the keeper try now
 	changed   chan struct{}  // closed, and replaced, when bond changes
 
@@ -98,14 +98,14 @@ func (l *link) setBond(b *bond) {
 }
 
 // want updates the link of a known peer, and bonds with it now.
-func (g *Group) want(p peer.ID, note func(*link)) {
+func (g *Group) want(p peer.ID, update func(*link)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closed || p == g.net.id {
 		return
 	}
 	l := g.link(p)
-	note(l)
+	update(l)
 	g.net.host.ConnManager().Protect(p, g.tag())
 	g.keepLocked(l)
 	kick(l.poke)

@@ -47,7 +47,7 @@ type view struct {
 
 func newMesh(n *Net, g *Group) *Mesh {
 	m := &Mesh{net: n, group: g, accept: map[string]func(mesh.Peer, io.ReadWriteCloser){}, views: map[string]*view{}, opened: map[peer.ID]openedList{}}
-	m.shared.Log = n.plain.With("subsystem", "mesh")
+	m.shared.Log = n.baseLog.With("subsystem", "mesh")
 	if g != nil {
 		m.shared.Log = m.shared.Log.With("group", g.cfg.Name)
 	}
@@ -296,8 +296,8 @@ func (g *Group) openServices(e *entry) []string {
 		if tag.Group != g.id || len(tag.Services) == 0 {
 			continue
 		}
-		if plain, err := g.openSealed(tag.Services, boundTo(servicesLabel, g.id, e.name)); err == nil {
-			return strings.Split(string(plain), "\n")
+		if plaintext, err := g.openSealed(tag.Services, boundTo(servicesLabel, g.id, e.name)); err == nil {
+			return strings.Split(string(plaintext), "\n")
 		}
 	}
 	return nil

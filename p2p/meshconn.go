@@ -178,7 +178,7 @@ func (n *Net) serveMesh(s network.Stream) {
 
 func (n *Net) acceptMesh(s network.Stream) network.StreamErrorCode {
 	p := s.Conn().RemotePeer()
-	gate := n.gate(p, n.meshIn, n.meshStrange)
+	gate := n.gate(p, n.meshIn, n.meshStrangers)
 	if !gate.enter(p) {
 		return codeBusy
 	}

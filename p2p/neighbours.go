@@ -25,7 +25,8 @@ func (l *link) needed() bool { return l.bootstrap || l.guide || l.voter }
 
 // distantLocked reports whether this node needs no bond with a peer. g.mu is held.
 func (g *Group) distantLocked(l *link) bool {
-	if len(g.links) <= neighbours || l.bond != nil || l.needed() || l.chosen || g.cfg.Role() == codec.RoleVoter {
+	bondsWithAll := len(g.links) <= neighbours || g.cfg.Role() == codec.RoleVoter
+	if bondsWithAll || l.bond != nil || l.needed() || l.chosen {
 		return false
 	}
 	if !l.member {
@@ -63,9 +64,10 @@ func (g *Group) censusLocked(except *link) (c census) {
 			c.members++
 		}
 		c.bonded = c.bonded || l.bond != nil
+		mayBond := l.member && l.trying && l.failing.reason == ""
 		if l.needed() {
 			c.attached = c.attached || l.bond != nil && (knowsLog || !l.bond.log.IsZero())
-		} else if l != except && (l.bond != nil || l.member && l.trying && l.failing.reason == "") {
+		} else if l != except && (l.bond != nil || mayBond) {
 			c.neighbours++
 		}
 	}
@@ -93,7 +95,8 @@ func (g *Group) findNeighbour() {
 	c := g.censusLocked(nil)
 	searches := !c.attached && !g.net.liveness.busy()
 	for _, l := range g.links { // in random order
-		if l.distant && (l.member && c.neighbours < neighbours || !l.member && searches) {
+		wanted := l.member && c.neighbours < neighbours || !l.member && searches
+		if l.distant && wanted {
 			l.chosen = !l.member
 			kick(l.poke)
 			return

@@ -34,7 +34,7 @@ const (
 	passTime       = 5 * time.Second                 // for a request and its answer
 	maxClaims      = codec.MaxGroups * codec.MaxKeys // in a request
 	maxIntroduced  = 16                              // peers in the answer to one claim
-	introducedAt   = strangeAddrs - 1                // addresses of each; the relay is one more
+	introducedAt   = strangerAddrs - 1               // addresses of each; the relay is one more
 	maxVerdictText = 16 << 10                        // bytes in the answer to one claim
 )
 

@@ -131,12 +131,12 @@ func (h *handshake) key() *derivedKey { return h.keys[0] }
 func (h *handshake) bound(t codec.FrameType) []byte { return h.fields(sealLabel, byte(t)) }
 
 func (h *handshake) send(m codec.Message) error {
-	plain, err := codec.Encode(m)
+	plaintext, err := codec.Encode(m)
 	if err != nil {
 		return err
 	}
 	t := codec.TypeOf(m)
-	body := h.key().bond.close(plain, h.bound(t))
+	body := h.key().bond.close(plaintext, h.bound(t))
 	_, err = h.stream.Write(append(codec.AppendFrameHead(nil, t, len(body)), body...))
 	return err
 }
@@ -149,9 +149,9 @@ func (h *handshake) next(one ...codec.Message) (codec.Message, error) {
 		return nil, err
 	}
 	for _, k := range h.keys {
-		if plain, err := k.bond.open(body, h.bound(codec.TypeOf(m))); err == nil {
+		if plaintext, err := k.bond.open(body, h.bound(codec.TypeOf(m))); err == nil {
 			h.keys = []*derivedKey{k}
-			return m, codec.Decode(plain, m)
+			return m, codec.Decode(plaintext, m)
 		}
 	}
 	return nil, ErrWrongKey
@@ -177,27 +177,27 @@ func newSeal(groupKey []byte, label string) *seal {
 	return &seal{aead}
 }
 
-// close seals plain, bound to the additional data.
-func (s *seal) close(plain, bound []byte) []byte {
-	out := make([]byte, chacha20poly1305.NonceSizeX, chacha20poly1305.NonceSizeX+len(plain)+s.aead.Overhead())
+// close seals plaintext, bound to the additional data.
+func (s *seal) close(plaintext, bound []byte) []byte {
+	out := make([]byte, chacha20poly1305.NonceSizeX, chacha20poly1305.NonceSizeX+len(plaintext)+s.aead.Overhead())
 	_, _ = rand.Read(out) // it never fails
-	return s.aead.Seal(out, out, plain, bound)
+	return s.aead.Seal(out, out, plaintext, bound)
 }
 
 var errSealed = errors.New("sealed with another key, or for another place")
 
-// open returns the plain text. bound must be the additional data with which it
+// open returns the plaintext. bound must be the additional data with which it
 // was sealed.
 func (s *seal) open(sealed, bound []byte) ([]byte, error) {
 	const n = chacha20poly1305.NonceSizeX
 	if len(sealed) < n {
 		return nil, errSealed
 	}
-	plain, err := s.aead.Open(nil, sealed[:n], sealed[n:], bound)
+	plaintext, err := s.aead.Open(nil, sealed[:n], sealed[n:], bound)
 	if err != nil {
 		return nil, errSealed
 	}
-	return plain, nil
+	return plaintext, nil
 }
 
 // boundTo returns the additional data of what a member seals for the group. It has the purpose,

@@ -39,12 +39,12 @@ func (g *Group) Broadcast(req codec.AvailabilityRequest) error {
 		return nil
 	}
 	req.Group, req.Log, req.Requester = g.id, g.cfg.Log(), g.net.self
-	plain, err := codec.Encode(&req)
+	plaintext, err := codec.Encode(&req)
 	if err != nil {
 		return err
 	}
 	for _, k := range *g.keys.Load() {
-		err = errors.Join(err, g.topic.topic.topic.Publish(g.ctx, k.gossip.close(plain, boundTo(gossipLabel, g.id, g.net.self))))
+		err = errors.Join(err, g.topic.topic.topic.Publish(g.ctx, k.gossip.close(plaintext, boundTo(gossipLabel, g.id, g.net.self))))
 	}
 	if errors.Is(err, pubsub.ErrTopicClosed) || g.ctx.Err() != nil {
 		return ErrClosed
@@ -59,12 +59,12 @@ func (g *Group) Broadcast(req codec.AvailabilityRequest) error {
 func (t *groupTopic) validate(_ context.Context, relay peer.ID, msg *pubsub.Message) pubsub.ValidationResult {
 	author := msg.GetFrom()
 	name := encodePeer(author)
-	plain, err := t.group.openSealed(msg.Data, boundTo(gossipLabel, t.group.id, name))
+	plaintext, err := t.group.openSealed(msg.Data, boundTo(gossipLabel, t.group.id, name))
 	if err != nil {
 		return pubsub.ValidationIgnore
 	}
 	var m codec.AvailabilityRequest
-	if err := codec.Decode(plain, &m); err != nil {
+	if err := codec.Decode(plaintext, &m); err != nil {
 		return pubsub.ValidationReject
 	}
 	if m.Group != t.group.id || m.Requester != name {

@@ -211,7 +211,7 @@ func (f *finder) meet(ctx context.Context, a peer.AddrInfo) bool {
 // through one of Config.Peers.
 func (f *finder) bond(ctx context.Context, a peer.AddrInfo) bool {
 	g := f.g
-	if g.linked(a.ID, func(l *link) bool { return g.restLocked(l) > 0 }) {
+	if g.linked(a.ID, func(l *link) bool { return g.backoffLocked(l) > 0 }) {
 		return false // it was refused a moment ago
 	}
 	if !f.reaches(a.ID) {

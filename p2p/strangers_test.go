@@ -86,10 +86,10 @@ func TestStrangersAreDialledSeldom(t *testing.T) {
 	a := start(t, 1, nil)
 	i.group = a.group.id
 	require.Positive(t, i.say(a.net, "stranger", 100))
-	require.Eventually(t, func() bool { return len(a.net.dials) == strangeDials && dialled.Load() >= strangeDials }, patience, tick)
+	require.Eventually(t, func() bool { return len(a.net.dials) == strangerDials && dialled.Load() >= strangerDials }, patience, tick)
 	b := start(t, 2, nil, a) // and a real one is found meanwhile
 	bonded(t, a, b)
-	require.LessOrEqual(t, dialled.Load(), int64(strangeDials*strangeAddrs))
+	require.LessOrEqual(t, dialled.Load(), int64(strangerDials*strangerAddrs))
 	require.Empty(t, a.net.host.Peerstore().Addrs(peer.ID("invented 100")), "kept for what was not dialled")
 }
 
@@ -102,7 +102,7 @@ func TestFewAddrs(t *testing.T) {
 	tried := map[string]bool{}
 	for range 2 {
 		addrs := l.fewAddrs()
-		require.Len(t, addrs, strangeAddrs)
+		require.Len(t, addrs, strangerAddrs)
 		for _, a := range addrs {
 			tried[a.String()] = true
 		}

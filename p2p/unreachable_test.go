@@ -72,14 +72,14 @@ func TestUnreachablePeerIsLoggedOnce(t *testing.T) {
 	m := open(t, startNet(t, cfg), nil)
 	l := &link{peer: idOf(t, 9), member: true}
 	refused, silent := errors.New("a"), ErrNoGroup
-	m.group.noteFailure(l, refused)
+	m.group.recordFailure(l, refused)
 	require.Empty(t, log.String())
 	l.failing.since = time.Now().Add(-logAfter)
 	for range 3 {
-		m.group.noteFailure(l, refused)
-		m.group.noteFailure(l, silent)
+		m.group.recordFailure(l, refused)
+		m.group.recordFailure(l, silent)
 	}
 	require.Equal(t, 2, strings.Count(log.String(), "\n"), log.String())
-	m.group.noteFailure(l, ErrWrongKey) // Handler.Refused has it
+	m.group.recordFailure(l, ErrWrongKey) // Handler.Refused has it
 	require.Equal(t, "the peer takes no part in the group", l.failing.reason)
 }
