@@ -12,7 +12,7 @@ type ClockConfirmation struct {
 
 // ClockResult is the answer to a ClockConfirmation.
 type ClockResult struct {
-	Changed bool `json:"changed"` // there was a jump to settle
+	Changed bool `json:"changed"` // there was a jump to confirm
 }
 
 func (s *Server) confirmClock(r *http.Request, body []byte) (any, error) {

@@ -104,8 +104,9 @@ func (s *Server) limited(w *answerWriter, r *http.Request, do func(*http.Request
 		return fail(CodeBusy, "try again later", "%d requests are at work or wait already", cap(s.slots.requests))
 	}
 	err = w.take(ctx, s.slots.requests)
-	// A plain PUT reads no value, and its own is in memory already. Many of them share one sync.
-	if plain := r.Method == http.MethodPut && r.Header["If-Match"] == nil && r.Header["If-None-Match"] == nil && r.Header[requestHeader] == nil; err == nil && !plain {
+	// An unconditional PUT reads no value, and its own is in memory already. Many of them share one sync.
+	conditional := r.Header["If-Match"] != nil || r.Header["If-None-Match"] != nil || r.Header[requestHeader] != nil
+	if err == nil && (r.Method != http.MethodPut || conditional) {
 		err = w.take(ctx, s.slots.active)
 	}
 	if err != nil {

@@ -136,7 +136,7 @@ func (s *Schedule) run() {
 		s.mu.Unlock()
 		if err == nil {
 			took := time.Since(began)
-			wait, retry = max(s.cfg.Every-took, took), 0 // a slow disk gets a rest
+			wait, retry = max(s.cfg.Every-took, took), 0 // a slow disk gets a pause
 			continue
 		}
 		if retry > 0 { // the first attempt of a new node comes before it has joined

@@ -239,7 +239,7 @@ func (c *catchup) full(r *catchupRun) error {
 	if _, err := stage.All[none](c.Stage, c.members, "profile", profiles); err != nil {
 		return err
 	}
-	r.full, err = stage.Do[joinResult](p, "join", joinArgs{Last: c.written.Head.Last, Profile: c.profile("joiner"), Settle: c.settle(), Log: c.Log})
+	r.full, err = stage.Do[joinResult](p, "join", joinArgs{Last: c.written.Head.Last, Profile: c.profile("joiner"), SteadyFrom: c.steadyFrom(), Log: c.Log})
 	if err != nil {
 		return err
 	}
@@ -273,9 +273,9 @@ func (c *catchup) startJoiner(at joinerPlace) (*stage.Process, error) {
 // window is a group's window of a catch-up in bytes; see actors.Config.Window.
 const window = 40 << 20
 
-// settle returns how many commands fill the window, or 0 if that is half of the log or
+// steadyFrom returns how many commands fill the window, or 0 if that is half of the log or
 // more.
-func (c *catchup) settle() codec.Index {
+func (c *catchup) steadyFrom() codec.Index {
 	if c.written.Bytes < 2*window {
 		return 0
 	}

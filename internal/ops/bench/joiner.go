@@ -41,17 +41,17 @@ func (j *joiner) open(ctx context.Context, args joinerPlace) (_ none, err error)
 
 // joinArgs says when the catch-up is complete, and what to measure.
 type joinArgs struct {
-	Last    codec.Index // complete when this index is applied
-	Profile string      // path of the CPU profile; empty: none
-	Log     bool        // keep the whole log
-	Settle  codec.Index // index after which the rate is steady; 0: not measured
+	Last       codec.Index // complete when this index is applied
+	Profile    string      // path of the CPU profile; empty: none
+	Log        bool        // keep the whole log
+	SteadyFrom codec.Index // index after which the rate is steady; 0: not measured
 }
 
 // joinResult is the result of a catch-up.
 type joinResult struct {
 	run
 	First  float64 // seconds until the first command was applied
-	Steady float64 // commands a second after joinArgs.Settle
+	Steady float64 // commands a second after joinArgs.SteadyFrom
 }
 
 // pollEvery is how exact the times are.
@@ -61,8 +61,8 @@ const pollEvery = 2 * time.Millisecond
 // entries are durable: blocks go to the machine only after they are synced.
 func (j *joiner) join(ctx context.Context, args joinArgs) (out joinResult, err error) {
 	begun := time.Now()
-	var settled time.Time
-	var at, applied codec.Index // at: the index when it was settled
+	var steadySince time.Time
+	var at, applied codec.Index // at: the index when the rate became steady
 	out.run, err = measure(args.Profile, func() (err error) {
 		if j.group, err = j.node.Join(ctx, args.config(), kv.Machine); err != nil {
 			return err
@@ -76,14 +76,14 @@ func (j *joiner) join(ctx context.Context, args joinArgs) (out joinResult, err e
 			if applied > 0 && out.First == 0 {
 				out.First = time.Since(begun).Seconds()
 			}
-			if args.Settle > 0 && applied >= args.Settle && at == 0 {
-				settled, at = time.Now(), applied
+			if args.SteadyFrom > 0 && applied >= args.SteadyFrom && at == 0 {
+				steadySince, at = time.Now(), applied
 			}
 		}
 		return nil
 	})
 	if at > 0 && at < args.Last {
-		out.Steady = float64(args.Last-at) / time.Since(settled).Seconds()
+		out.Steady = float64(args.Last-at) / time.Since(steadySince).Seconds()
 	}
 	return out, err
 }

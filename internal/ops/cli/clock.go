@@ -36,7 +36,7 @@ their lifetimes. If the command is interrupted, run it again.`,
 	confirm.Flags().BoolVar(&corrected, "corrected", false, "the clock jumped because it was set, so no lifetime has passed")
 	return parent(&cobra.Command{
 		Use:   "clock",
-		Short: "Settle a jump of the wall clock",
+		Short: "Confirm a jump of the wall clock",
 		Long: `A wrong clock and a long outage look alike. So the group deletes nothing because of a jump of more than a
 day, unless several voters agree on it at their start. The alert clock-gap asks you instead.`,
 		Example: "  logmesh clock confirm",

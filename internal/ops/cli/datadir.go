@@ -30,8 +30,8 @@ type dataDir struct {
 	lock *flock.Flock
 }
 
-// lockPatience is how long a start tries to lock its directory. `logmesh doctor` holds the lock for an instant.
-const lockPatience = 200 * time.Millisecond
+// lockTimeout is how long a start tries to lock its directory. `logmesh doctor` holds the lock for an instant.
+const lockTimeout = 200 * time.Millisecond
 
 // openDir makes and locks a data directory. It removes the node.json and the temporary files of
 // an earlier run.
@@ -43,10 +43,10 @@ func openDir(path string) (*dataDir, error) {
 		return nil, err
 	}
 	d := &dataDir{path: path, lock: flock.New(filepath.Join(path, lockFileName), flock.SetPermissions(0o600))}
-	patience, cancel := context.WithTimeout(context.Background(), lockPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), lockTimeout)
 	defer cancel()
-	locked, err := d.lock.TryLockContext(patience, lockPatience/20)
-	if !locked && patience.Err() != nil {
+	locked, err := d.lock.TryLockContext(ctx, lockTimeout/20)
+	if !locked && ctx.Err() != nil {
 		return nil, d.inUse()
 	}
 	if err != nil {

@@ -82,7 +82,7 @@ func TestStartBesideDoctor(t *testing.T) {
 		path := t.TempDir()
 		doctor := flock.New(filepath.Join(path, lockFileName))
 		require.NoError(t, doctor.Lock())
-		time.AfterFunc(lockPatience/2, func() { _ = doctor.Unlock() })
+		time.AfterFunc(lockTimeout/2, func() { _ = doctor.Unlock() })
 		d, err := openDir(path)
 		require.NoError(t, err)
 		d.close()

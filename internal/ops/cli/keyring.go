@@ -189,7 +189,7 @@ func (k *keyring) reread(group *logmesh.Group, log *slog.Logger) (changed bool, 
 	return changed, failed
 }
 
-// store writes the accepted keys to the data directory, and then notes that they include the given ones and their changes.
+// store writes the accepted keys to the data directory, and then records that they include the given ones and their changes.
 func (k *keyring) store() error {
 	if k.dir == "" {
 		return nil

@@ -154,7 +154,7 @@ func (a *app) reportRestart() {
 	}
 }
 
-// replacingLog returns a command that also notes in start.json when it has given the group another log. Otherwise the next
+// replacingLog returns a command that also records in start.json when it has given the group another log. Otherwise the next
 // start would take it for a start of an older version. The next start does not take the settings in forget.
 func (a *app) replacingLog(cmd *cobra.Command, forget ...string) *cobra.Command {
 	run := cmd.RunE

@@ -10,7 +10,7 @@ import (
 	"github.com/logmesh/logmesh/internal/ops/cli/show"
 )
 
-// lifetimeScanner is a Store that notes which lifetimes a copy of the scanned keys would lose.
+// lifetimeScanner is a Store that records which lifetimes a copy of the scanned keys would lose.
 type lifetimeScanner struct {
 	api.Store
 	needed bool // the copy keeps lifetimes, so the node must tell them

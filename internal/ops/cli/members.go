@@ -261,7 +261,7 @@ the table say why hole punching failed, and for which peers this node relays.`,
 	return a.jsonFlag(cmd, "print JSON")
 }
 
-// peerLines returns the table of the connected peers, the notes about their paths, and a line for each peer that is
+// peerLines returns the table of the connected peers, the remarks on their paths, and a line for each peer that is
 // not reached.
 func (a *app) peerLines(peers []logmesh.PeerStatus, unreachable []logmesh.UnreachablePeer) []string {
 	bonded := 0
@@ -276,8 +276,8 @@ func (a *app) peerLines(peers []logmesh.PeerStatus, unreachable []logmesh.Unreac
 	}
 	for _, p := range peers {
 		silent := slices.ContainsFunc(unreachable, func(u logmesh.UnreachablePeer) bool { return u.Peer == p.Peer })
-		if note := show.PathNote(p); note != "" && !silent {
-			lines = append(lines, show.Clean(fmt.Sprintf("%s is reached %s; %s", p.Peer.Short(), reachedHow(p), note)))
+		if remark := show.PathRemark(p); remark != "" && !silent {
+			lines = append(lines, show.Clean(fmt.Sprintf("%s is reached %s; %s", p.Peer.Short(), reachedHow(p), remark)))
 		}
 	}
 	for _, u := range unreachable {

@@ -87,5 +87,5 @@ func (f *Members) SetVoters(_ context.Context, voters int) error {
 	return f.change(func() { f.now.Target = voters })
 }
 
-// Leave notes that it was called.
+// Leave records that it was called.
 func (f *Members) Leave(context.Context) error { return f.change(func() { f.Left = true }) }

@@ -19,8 +19,8 @@ func Path(p logmesh.PeerStatus) string {
 	return "direct"
 }
 
-// PathNote returns what a person should know about the path of a peer besides Path. It may be empty.
-func PathNote(p logmesh.PeerStatus) string {
+// PathRemark returns what a person should know about the path of a peer besides Path. It may be empty.
+func PathRemark(p logmesh.PeerStatus) string {
 	var parts []string
 	if p.Relay != "" && p.SpareRelays == 0 {
 		parts = append(parts, "no spare relay")

@@ -20,12 +20,12 @@ type Look struct {
 // The colours are the sixteen that a terminal's user has chosen, so that they fit a
 // light and a dark background.
 var (
-	plain   = lipgloss.NewStyle()
-	strong  = plain.Bold(true)
-	faint   = plain.Foreground(lipgloss.BrightBlack)
-	alarm   = plain.Foreground(lipgloss.Red).Bold(true)
-	caution = plain.Foreground(lipgloss.Yellow)
-	chosen  = plain.Reverse(true)
+	unstyled = lipgloss.NewStyle()
+	strong   = unstyled.Bold(true)
+	faint    = unstyled.Foreground(lipgloss.BrightBlack)
+	alarm    = unstyled.Foreground(lipgloss.Red).Bold(true)
+	caution  = unstyled.Foreground(lipgloss.Yellow)
+	chosen   = unstyled.Reverse(true)
 
 	peerColours = []color.Color{
 		lipgloss.Cyan, lipgloss.Magenta, lipgloss.Blue, lipgloss.Yellow, lipgloss.Green, lipgloss.Red,
@@ -52,9 +52,9 @@ type state struct {
 // progress.
 var states = map[byte]state{
 	'.': {"missing", '·', '.', faint},
-	'l': {"leased", '░', '-', plain.Foreground(lipgloss.Yellow)},
-	'h': {"held", '▒', '=', plain.Foreground(lipgloss.Blue)},
-	'a': {"applied", '█', '#', plain.Foreground(lipgloss.Green)},
+	'l': {"leased", '░', '-', unstyled.Foreground(lipgloss.Yellow)},
+	'h': {"held", '▒', '=', unstyled.Foreground(lipgloss.Blue)},
+	'a': {"applied", '█', '#', unstyled.Foreground(lipgloss.Green)},
 }
 
 const stateOrder = ".lha"
@@ -80,9 +80,9 @@ func letter(giver int) byte {
 
 func peerStyle(giver int) lipgloss.Style {
 	if giver < 0 {
-		return plain
+		return unstyled
 	}
-	return plain.Foreground(peerColours[giver%len(peerColours)])
+	return unstyled.Foreground(peerColours[giver%len(peerColours)])
 }
 
 // curve draws a small chart of values in at most width columns, the newest last.

@@ -22,7 +22,7 @@ type model struct {
 	now      func() time.Time
 	answered time.Time   // time of the node's last answer
 	next     api.Picture // the newest picture while the scene is paused
-	notedAt  time.Time   // when the scene's notice appeared
+	noticeAt time.Time   // when the scene's notice appeared
 }
 
 const (
@@ -81,7 +81,7 @@ func (m *model) see(p api.Picture) {
 		return
 	}
 	if was := m.scene.Picture.Boot; was != "" && was != p.Boot {
-		m.scene.Notice, m.notedAt = "restarted, seen at "+m.now().Format(show.Clock), m.now()
+		m.scene.Notice, m.noticeAt = "restarted, seen at "+m.now().Format(show.Clock), m.now()
 		m.scene.Commits, m.scene.Syncs = nil, Sessions{}
 	}
 	m.scene.Picture, m.scene.Now = p, m.now()
@@ -96,7 +96,7 @@ func (m *model) onTick() tea.Cmd {
 	if !m.scene.Paused {
 		m.scene.Now = m.now()
 	}
-	if m.scene.Notice != "" && m.now().Sub(m.notedAt) > noticeFor {
+	if m.scene.Notice != "" && m.now().Sub(m.noticeAt) > noticeFor {
 		m.scene.Notice = ""
 	}
 	if m.scene.Page == LastSyncs && m.scene.Away == nil && !m.scene.Paused {
@@ -166,7 +166,7 @@ func (m *model) choose(step int) {
 
 // askSessions requests the sync sessions. The model takes the result as a message.
 func askSessions(ctx context.Context, c *api.Client) Sessions {
-	ctx, cancel := context.WithTimeout(ctx, watch.Usual.Patience)
+	ctx, cancel := context.WithTimeout(ctx, watch.Usual.Timeout)
 	defer cancel()
 	s, err := c.Sync(ctx, watch.Cells)
 	if err != nil {

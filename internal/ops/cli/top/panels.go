@@ -133,7 +133,7 @@ func (c canvas) beside(line, remark string) string {
 }
 
 // ordinary is the default style of rows.
-func ordinary(int) lipgloss.Style { return plain }
+func ordinary(int) lipgloss.Style { return unstyled }
 
 // memberPanel shows the members of the group.
 func (c canvas) memberPanel() panel {
@@ -147,7 +147,7 @@ func (c canvas) memberPanel() panel {
 		if !members[i].Connected && !members[i].Self && !members[i].Distant {
 			return alarm
 		}
-		return plain
+		return unstyled
 	}
 	return panel{least: 1 + min(2, len(members)), most: 1 + len(members), gap: true, draw: func(rows int) []string {
 		return c.rows(t, rows, at, style)
@@ -240,9 +240,9 @@ func (c canvas) asLink() []string {
 		fmt.Sprintf("  traffic  in %s (%s), out %s (%s), since %s", show.Size(p.BytesIn), show.Rate(p.InPerSec),
 			show.Size(p.BytesOut), show.Rate(p.OutPerSec), p.Since.In(c.Now.Location()).Format(show.Stamp)),
 	}
-	if note := show.PathNote(p); note != "" || p.Punched {
+	if remark := show.PathRemark(p); remark != "" || p.Punched {
 		const indent = 11
-		for i, line := range show.Wrap(strings.TrimSuffix(show.Clean(show.Path(p))+"; "+note, "; "), c.width-indent, 2) {
+		for i, line := range show.Wrap(strings.TrimSuffix(show.Clean(show.Path(p))+"; "+remark, "; "), c.width-indent, 2) {
 			lines = append(lines, show.Pad([]string{"  path", ""}[i], indent)+line)
 		}
 	}

@@ -32,7 +32,7 @@ import (
 // picture after the other until ctx ends.
 func Run(ctx context.Context, c *api.Client, in io.Reader, out *os.File) error {
 	if t := os.Getenv("TERM"); t == "dumb" || t == "" {
-		return runPlain(ctx, c, out, SizeOf(out))
+		return runScrolling(ctx, c, out, SizeOf(out))
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -66,15 +66,15 @@ func Once(ctx context.Context, c *api.Client, out io.Writer, size Size) error {
 	return ctx.Err()
 }
 
-// plainEvery is the interval of the pictures on a terminal that cannot move its cursor.
-const plainEvery = 5 * time.Second
+// scrollEvery is the interval of the pictures on a terminal that cannot move its cursor.
+const scrollEvery = 5 * time.Second
 
-func runPlain(ctx context.Context, c *api.Client, out io.Writer, size Size) error {
+func runScrolling(ctx context.Context, c *api.Client, out io.Writer, size Size) error {
 	for {
 		if err := Once(ctx, c, out, size); err != nil && ctx.Err() == nil {
 			return err
 		}
-		if !watch.Wait(ctx, plainEvery) {
+		if !watch.Wait(ctx, scrollEvery) {
 			return nil
 		}
 		if _, err := fmt.Fprintln(out); err != nil {

@@ -22,14 +22,14 @@ const (
 // Pace has the intervals of a feed.
 type Pace struct {
 	// A node without news is silent. After Quiet, the feed asks whether the node is
-	// still there. The node must answer within Patience.
-	Quiet, Patience time.Duration
+	// still there. The node must answer within Timeout.
+	Quiet, Timeout time.Duration
 	// The pause between two attempts doubles from First to Last.
 	First, Last time.Duration
 }
 
 // Usual is the pace for a person.
-var Usual = Pace{Quiet: 3 * time.Second, Patience: 3 * time.Second, First: 250 * time.Millisecond, Last: 5 * time.Second}
+var Usual = Pace{Quiet: 3 * time.Second, Timeout: 3 * time.Second, First: 250 * time.Millisecond, Last: 5 * time.Second}
 
 // Picture is a picture from the node.
 type Picture struct{ api.Picture }
@@ -110,7 +110,7 @@ func (p Pace) guard(ctx context.Context, c *api.Client, alive <-chan struct{}, t
 			return nil
 		case <-time.After(p.Quiet):
 		}
-		asking, cancel := context.WithTimeout(ctx, p.Patience)
+		asking, cancel := context.WithTimeout(ctx, p.Timeout)
 		_, err := c.Status(asking)
 		cancel()
 		if ctx.Err() != nil {

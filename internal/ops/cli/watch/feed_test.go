@@ -13,7 +13,7 @@ import (
 )
 
 // brisk has short intervals for tests.
-var brisk = Pace{Quiet: 200 * time.Millisecond, Patience: time.Second, First: 20 * time.Millisecond, Last: 100 * time.Millisecond}
+var brisk = Pace{Quiet: 200 * time.Millisecond, Timeout: time.Second, First: 20 * time.Millisecond, Last: 100 * time.Millisecond}
 
 // follow returns the messages of a feed.
 func follow(t *testing.T, addr string) <-chan any {

@@ -21,7 +21,7 @@ import (
 const (
 	requiredEnv = "BROWSER_TESTS"    // required: a missing browser is a failure
 	pathEnv     = "LOGMESH_CHROMIUM" // the program, if it is none of names
-	patience    = 60 * time.Second   // timeout for every expected event, also on a busy machine
+	timeout     = 60 * time.Second   // for every expected event, also on a busy machine
 	pollEvery   = 50 * time.Millisecond
 )
 
@@ -40,7 +40,7 @@ func Open(t testing.TB) *Browser {
 	options := []chromedp.ExecAllocatorOption{
 		chromedp.ExecPath(program), chromedp.UserDataDir(profile),
 		chromedp.Headless, chromedp.NoFirstRun, chromedp.NoDefaultBrowserCheck, chromedp.NoSandbox, chromedp.DisableGPU,
-		chromedp.WSURLReadTimeout(patience),
+		chromedp.WSURLReadTimeout(timeout),
 		chromedp.Flag("force-color-profile", "srgb"),
 	}
 	// These flags prevent requests by the browser itself.

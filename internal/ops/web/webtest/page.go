@@ -49,7 +49,7 @@ func (b *Browser) Page(t testing.TB, address string, view View) *Page {
 	ctx, cancel := chromedp.NewContext(b.ctx)
 	t.Cleanup(cancel)
 	p := &Page{t: t, ctx: ctx, host: where.Host}
-	chromedp.ListenTarget(ctx, p.note)
+	chromedp.ListenTarget(ctx, p.record)
 	p.do(network.Enable(), log.Enable(), runtime.Enable(), audits.Enable())
 	p.Look(view)
 	p.do(chromedp.Navigate(address))
@@ -85,13 +85,13 @@ func (p *Page) do(actions ...chromedp.Action) {
 	select {
 	case err := <-done:
 		require.NoError(p.t, err, "the browser")
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		require.FailNow(p.t, "the browser does not answer")
 	}
 }
 
-// note keeps the book.
-func (p *Page) note(event any) {
+// record keeps what the browser reports.
+func (p *Page) record(event any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch e := event.(type) {
@@ -181,7 +181,7 @@ func (p *Page) Until(what, expression string) {
 	p.t.Helper()
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
-	deadline := time.After(patience)
+	deadline := time.After(timeout)
 	for !Eval[bool](p, "Boolean("+expression+")") {
 		select {
 		case <-tick.C:
