@@ -25,7 +25,7 @@ const (
 )
 
 var (
-	errNoPass     = errors.New("the relay has no pass of this group; give it the one that `logmesh relay pass` prints")
+	errNoPass     = errors.New(noPassWords + " of this group; give it the one that `logmesh relay pass` prints")
 	errUseNoRelay = errors.New("it is a relay, and this node uses none")
 )
 

@@ -83,3 +83,12 @@ func TestUnreachablePeerIsLoggedOnce(t *testing.T) {
 	m.group.recordFailure(l, ErrWrongKey) // Handler.Refused has it
 	require.Equal(t, "the peer takes no part in the group", l.failing.reason)
 }
+
+func TestKindsOfReasons(t *testing.T) {
+	_, several := summary([]attemptFailure{{cause: causeNoGroup}, {cause: causeNoPass}})
+	_, dial := summary([]attemptFailure{{cause: causeSilent, addr: "/ip4/192.0.2.1/tcp/4001"}})
+	require.Equal(t, ReasonSilent, KindOf(errSilent.Error()))
+	require.Equal(t, ReasonNoPass, KindOf(errNoPass.Error()))
+	require.Equal(t, ReasonNoPass, KindOf(several))
+	require.Equal(t, ReasonOther, KindOf(dial))
+}

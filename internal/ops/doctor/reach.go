@@ -7,6 +7,7 @@ import (
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/ops/addrs"
+	"github.com/logmesh/logmesh/p2p"
 )
 
 // anotherPath has the ways to a path that does not depend on one relay.
@@ -78,7 +79,7 @@ func configured(f *findings, st logmesh.Status) {
 	for _, u := range st.Unreachable {
 		switch {
 		case seen[u.Peer]:
-		case strings.Contains(u.Reason, reasonNoPass):
+		case p2p.KindOf(u.Reason) == p2p.ReasonNoPass:
 			f.warn(check, "add the line that `logmesh relay pass` prints here to the relay's file of passes; docs/relay.md", "%s: %s", u.Peer, u.Reason)
 		case st.Phase == logmesh.PhaseJoining: // phase has the reason
 		case len(st.Members) > 1 && namesLoopback(u.Reason): // a former member of a group on one machine
