@@ -256,7 +256,7 @@ the table say why hole punching failed, and for which peers this node relays.`,
 		if err != nil {
 			return err
 		}
-		return a.print(api.Peers{Peers: peers, Unreachable: st.Unreachable}, a.peerLines(markRelays(peers, st.Reach), st.Unreachable))
+		return a.print(api.Peers{Peers: peers, Unreachable: st.Unreachable}, a.peerLines(show.MarkRelays(peers, st.Reach), st.Unreachable))
 	})
 	return a.jsonFlag(cmd, "print JSON")
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/internal/ops/cli/show"
 )
 
 const testCircuit = "/ip4/192.0.2.1/tcp/4001/p2p/server/p2p-circuit"
@@ -62,12 +63,12 @@ func TestPeersShowRelaysAndSilence(t *testing.T) {
 	peers := []logmesh.PeerStatus{{Peer: "server", Role: "none"}, {Peer: "guest", Role: "none", Circuits: 1}}
 	own := []logmesh.OwnAddress{{Addr: testCircuit}}
 	a := &app{out: &strings.Builder{}}
-	text := strings.Join(a.peerLines(markRelays(peers, own), []logmesh.UnreachablePeer{{Peer: "guest", Reason: "silent"}}), "\n")
+	text := strings.Join(a.peerLines(show.MarkRelays(peers, own), []logmesh.UnreachablePeer{{Peer: "guest", Reason: "silent"}}), "\n")
 	require.Regexp(t, `(?m)^server +relay .*\nguest +none `, text)
 	require.Contains(t, text, "guest is not reached")
 	require.NotContains(t, text, "guest is reached")
 	require.Equal(t, "none", peers[0].Role, "--json has the role in the group")
-	require.Equal(t, "voter", markRelays([]logmesh.PeerStatus{{Peer: "server", Role: "voter"}}, own)[0].Role)
+	require.Equal(t, "voter", show.MarkRelays([]logmesh.PeerStatus{{Peer: "server", Role: "voter"}}, own)[0].Role)
 }
 
 // status shows a relay that is down or refuses the node, but not a former member in --join.

@@ -45,18 +45,6 @@ func lostRelayLines(st logmesh.Status) (lines []string) {
 	return lines
 }
 
-// markRelays returns a copy of peers in which the relays of this node have the role "relay", unless they are members.
-func markRelays(peers []logmesh.PeerStatus, own []logmesh.OwnAddress) []logmesh.PeerStatus {
-	_, relays := addrs.Own(own)
-	peers = slices.Clone(peers)
-	for i, p := range peers {
-		if p.Role == "none" && slices.Contains(relays, p.Peer) {
-			peers[i].Role = "relay"
-		}
-	}
-	return peers
-}
-
 // widestScope returns the greatest scope among addresses, and among the addresses in tickets.
 func widestScope(peers []string) (widest addrs.Scope) {
 	for _, peer := range peers {

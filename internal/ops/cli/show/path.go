@@ -2,6 +2,7 @@ package show
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/logmesh/logmesh"
@@ -44,4 +45,16 @@ func Address(addr string) string {
 	}
 	addr, _, _ = strings.Cut(addr, "/p2p/")
 	return addr
+}
+
+// MarkRelays returns a copy of peers in which the relays of this node have the role "relay", unless they are members.
+func MarkRelays(peers []logmesh.PeerStatus, own []logmesh.OwnAddress) []logmesh.PeerStatus {
+	_, relays := addrs.Own(own)
+	peers = slices.Clone(peers)
+	for i, p := range peers {
+		if p.Role == "none" && slices.Contains(relays, p.Peer) {
+			peers[i].Role = "relay"
+		}
+	}
+	return peers
 }

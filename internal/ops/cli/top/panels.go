@@ -156,7 +156,7 @@ func (c canvas) memberPanel() panel {
 
 // linkPanel shows the connected peers, including peers that are not members.
 func (c canvas) linkPanel() panel {
-	peers := c.Picture.Peers
+	peers := show.MarkRelays(c.Picture.Peers, c.Picture.Status.Reach)
 	if len(peers) == 0 {
 		return panel{}
 	}

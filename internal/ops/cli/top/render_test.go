@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/internal/ops/cli/show"
 )
 
@@ -105,4 +106,13 @@ func TestRenderFits(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A peer that is no member, and at which the node has an address, is shown as a relay.
+func TestKeylessRelayIsNamed(t *testing.T) {
+	s := online(3)
+	relay := &s.Picture.Peers[0]
+	relay.Role = "none"
+	s.Picture.Status.Reach = []logmesh.OwnAddress{{Addr: relay.Addr + "/p2p/" + string(relay.Peer) + "/p2p-circuit"}}
+	require.Regexp(t, relay.Peer.Short()+" +relay ", Render(s, Size{120, 40}, Look{}))
 }
