@@ -21,12 +21,20 @@ func (r *recorder) duplicateOf(by codec.PeerID) *DuplicateError {
 	return found
 }
 
+// waitsForOriginal keeps members from taking a slow first process for one that is gone.
+func waitsForOriginal(members ...*member) {
+	for _, m := range members {
+		m.net.wait.who = patience
+	}
+}
+
 // Of two processes with one identity the first keeps its bonds, and the second learns
 // where the first is.
 func TestDuplicateIsRefused(t *testing.T) {
 	t.Parallel()
 	a := start(t, 1, nil)
 	b := start(t, 2, nil, a)
+	waitsForOriginal(a, b)
 	first := start(t, 3, nil, a)
 	bonded(t, a, b, first)
 	second := start(t, 3, nil, a, b)

@@ -23,6 +23,7 @@ func connTo(t *testing.T, from, to *Net) network.Conn {
 func TestDuplicateOutOfReach(t *testing.T) {
 	t.Parallel()
 	a := open(t, startNet(t, config(1)), nil)
+	waitsForOriginal(a)
 	first := open(t, startNet(t, config(3, a.net.Addrs()...)), nil)
 	bonded(t, a, first)
 	serve := first.net.handler(first.net.serveChallenge)
@@ -50,6 +51,7 @@ func TestDuplicateBesideOlderNodes(t *testing.T) {
 	t.Parallel()
 	for older := range 2 {
 		a := start(t, 1, nil)
+		waitsForOriginal(a)
 		first := start(t, 3, nil, a)
 		bonded(t, a, first)
 		[]*member{a, first}[older].net.host.RemoveStreamHandler(protoDuplicate)

@@ -17,7 +17,7 @@ import (
 )
 
 // deadlines limit every wait on a stream.
-type deadlines struct{ bond, open, frame, write, cut time.Duration }
+type deadlines struct{ bond, open, frame, write, cut, who time.Duration }
 
 var usualDeadlines = deadlines{
 	bond:  10 * time.Second, // a whole bond exchange: four frames
@@ -25,6 +25,7 @@ var usualDeadlines = deadlines{
 	frame: 30 * time.Second, // the rest of a frame after its first byte
 	write: 20 * time.Second, // the write of one frame
 	cut:   time.Second,      // before closing the connection to a peer that got the reason
+	who:   helloTime,        // until a process that does not say who it is counts as gone
 }
 
 // stream is a stream of a group with a buffered reader. It ends with the bond on
