@@ -5,12 +5,15 @@ package dhttest
 import (
 	"errors"
 	"fmt"
+	"io"
 	"testing"
 
 	"github.com/libp2p/go-libp2p"
 	kad "github.com/libp2p/go-libp2p-kad-dht"
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/routing"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/stretchr/testify/require"
@@ -20,7 +23,10 @@ import (
 const Loopback = "/ip4/127.0.0.1/tcp/0"
 
 // Server is a node of a DHT.
-type Server struct{ *kad.IpfsDHT }
+type Server struct {
+	*kad.IpfsDHT
+	host io.Closer // also has the sockets, which Host does not close
+}
 
 // Listen starts a node at a multiaddr, in the network namespace of the caller's thread. With a network key, its
 // network is private.
@@ -29,18 +35,19 @@ func Listen(addr string, networkKey []byte, opts ...kad.Option) (Server, error) 
 	if networkKey != nil {
 		setup = append(setup, libp2p.PrivateNetwork(networkKey), libp2p.Transport(tcp.NewTCPTransport))
 	}
-	h, err := libp2p.New(setup...)
+	// The DHT begins before the host. libp2p may take a while to tell visitors of a protocol that is added later.
+	var d *kad.IpfsDHT
+	h, err := libp2p.New(append(setup, libp2p.Routing(func(h host.Host) (_ routing.PeerRouting, err error) {
+		d, err = kad.New(h, append(opts, kad.Mode(kad.ModeServer), kad.DisableAutoRefresh())...)
+		return d, err
+	}))...)
 	if err != nil {
 		return Server{}, err
 	}
 	if err := h.Network().Listen(ma.StringCast(addr)); err != nil {
-		return Server{}, errors.Join(err, h.Close())
+		return Server{}, errors.Join(err, d.Close(), h.Close())
 	}
-	d, err := kad.New(h, append(opts, kad.Mode(kad.ModeServer), kad.DisableAutoRefresh())...)
-	if err != nil {
-		return Server{}, errors.Join(err, h.Close())
-	}
-	return Server{d}, nil
+	return Server{d, h}, nil
 }
 
 // Start starts n nodes on loopback, which end with the test. Each is connected to the three before it, so a lookup
@@ -73,5 +80,5 @@ func (s Server) Addr() string { return fmt.Sprintf("%s/p2p/%s", s.Bare(), s.Peer
 // Stop ends the node, and its records with it.
 func (s Server) Stop() {
 	_ = s.Close()
-	_ = s.Host().Close()
+	_ = s.host.Close()
 }
