@@ -55,9 +55,6 @@ type (
 	Done struct{ Err error }
 )
 
-// DefaultWindow is the usual Config.Window.
-const DefaultWindow = 40 << 20
-
 // Config configures the coordinator. Its functions must return at once.
 type Config struct {
 	Group  codec.GroupID

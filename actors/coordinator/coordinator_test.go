@@ -77,7 +77,7 @@ func newSyncerOn(t *testing.T, l *ledger.Ledger, peers ...*actortest.Peer) *sync
 	storer.Start(&x.storer, env, &x.replay)
 	nonce := uint64(0)
 	x.coord = newCoordinator(&x.Actor, env, Config{
-		Group: actortest.Group, State: rows, Storer: &x.storer, Replay: &x.replay, Window: DefaultWindow,
+		Group: actortest.Group, State: rows, Storer: &x.storer, Replay: &x.replay,
 		Nonce: func() uint64 { nonce++; return nonce }, FetchFailed: x.fetcherGone, Diverged: func(d Divergence) error { return &divergenceError{d} },
 	})
 	x.coord.Spawn(&x.Address, "coordinator", x.coord, env.Fail)
