@@ -174,7 +174,7 @@ func TestDeleteBehindAWriteThatFoundNoRoom(t *testing.T) {
 	})
 }
 
-// The leader learns of full followers before their disks are spent, although they still commit.
+// The leader learns of full followers before their disks are exhausted, although they still commit.
 func TestLeaderAsksAsTheLogGrows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newMesh(t, 0)

@@ -2,6 +2,7 @@ package actors
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/logmesh/logmesh/actors/fetch"
+	"github.com/logmesh/logmesh/actors/internal/actor"
 	"github.com/logmesh/logmesh/actors/internal/actortest"
 	"github.com/logmesh/logmesh/actors/raft"
 	"github.com/logmesh/logmesh/codec"
@@ -49,14 +51,18 @@ func newLoneOn(t *testing.T, l *ledger.Ledger, net *actortest.Network) *lone {
 	return newLoneWith(t, l, actortest.NewState(t), net)
 }
 
-func newLoneWith(t *testing.T, l *ledger.Ledger, s *actortest.State, net *actortest.Network) *lone {
+func newLoneWith(t *testing.T, l *ledger.Ledger, s *actortest.State, net *actortest.Network, changes ...func(*Config)) *lone {
 	t.Helper()
 	x := &lone{t: t, net: net, state: s}
-	x.Group = New(Config{
+	cfg := Config{
 		Self: actortest.Self, Group: actortest.Group, Ledger: l, State: x.state.State, Procedures: actortest.Procedures,
 		Role: codec.RoleVoter, Addrs: func() []string { return nil }, Random: counting(0),
 		Logger: x.logs.Logger(),
-	})
+	}
+	for _, change := range changes {
+		change(&cfg)
+	}
+	x.Group = New(cfg)
 	x.Handler = x.Group.Handler()
 	x.Start(net)
 	t.Cleanup(func() {
@@ -404,4 +410,50 @@ func lastAt(ctx context.Context, g *Group, s *actortest.State, at codec.Index) (
 	}
 	text, index := s.Last()
 	return text, index, nil
+}
+
+// A node that is held back takes no part in its group, and says why.
+func TestHold(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := actortest.OpenLedger(t, actortest.Self)
+		require.NoError(t, groupdir.Found(l, actortest.Self, nil, 1, [codec.FoundingNonce]byte{1}))
+		until := time.Now().Add(time.Minute)
+		x := newLoneWith(t, l, actortest.NewState(t), &actortest.Network{}, func(cfg *Config) {
+			cfg.Hold = func() string { return map[bool]string{true: "not yet"}[time.Now().Before(until)] }
+		})
+		time.Sleep(time.Minute - time.Second)
+		require.False(t, x.Status().Open)
+		require.Equal(t, "not yet", x.Status().Detail)
+		x.execute("afterwards")
+	})
+}
+
+// unadoptable is a ledger on which Raft cannot be opened.
+type unadoptable struct {
+	*ledger.Ledger
+	tries atomic.Int64
+}
+
+func (l *unadoptable) AdoptHead() (bool, error) {
+	l.tries.Add(1)
+	return false, errors.New("no adoption")
+}
+
+// lingering is a scheduler that does not stop the actors of a group that has failed.
+type lingering struct{ actor.Scheduler }
+
+func (lingering) End(error, func()) {}
+
+// Until its actors have stopped, a group that could not open Raft does not try again.
+func TestFailedOpeningIsFinal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &unadoptable{Ledger: actortest.OpenLedger(t, actortest.Self)}
+		require.NoError(t, groupdir.Found(l, actortest.Self, nil, 1, [codec.FoundingNonce]byte{1}))
+		x := newLoneWith(t, l.Ledger, actortest.NewState(t), &actortest.Network{}, func(cfg *Config) {
+			cfg.Ledger, cfg.Scheduler, cfg.Hold = l, lingering{actor.Goroutines(t.Context().Done())}, func() string { return "" }
+		})
+		time.Sleep(time.Minute)
+		require.ErrorContains(t, x.Err(), "no adoption")
+		require.EqualValues(t, 1, l.tries.Load())
+	})
 }

@@ -222,8 +222,8 @@ func (h *Handler) Ask(from codec.PeerID, m codec.Message, reply func(codec.Answe
 	}
 	answered := func(a codec.Answer) {
 		<-h.calls
-		if len(a.Config.Members) > 0 && h.g.Restricted() && !h.g.Invited(from) {
-			a.Config = a.Config.Public()
+		if v := h.g.view(); v != nil {
+			a.Config = h.g.invitees.Visible(h.g.cfg.Scheduler.Now(), v.Rights, from, a.Config)
 		}
 		reply(a)
 	}

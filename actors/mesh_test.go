@@ -268,7 +268,7 @@ func (m *meshMember) Call(ctx context.Context, to codec.PeerID, q codec.Message)
 	return a, nil
 }
 
-// SendRaft is called by the consensus actor alone.
+// SendRaft is called by the Raft actor alone.
 func (m *meshMember) SendRaft(to codec.PeerID, from, id codec.RaftID, msg codec.Message, _ bool) bool {
 	q := m.queues[to]
 	if q == nil {

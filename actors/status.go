@@ -14,7 +14,7 @@ import (
 // Status returns the state of the group, as its actors and its ledger have it now. The
 // caller fills in what only it knows: names, addresses, round trips and alerts.
 func (g *Group) Status() status.Status {
-	l, x := g.cfg.Ledger, snapshot{g: g, now: g.cfg.Scheduler.Now()}
+	l, x := g.cfg.Ledger, views{g: g, now: g.cfg.Scheduler.Now()}
 	head := l.Head()
 	s := status.Status{
 		Log: l.LogID(), Peer: g.cfg.Self, RaftID: l.RaftID(), Role: "none",

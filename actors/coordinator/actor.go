@@ -30,13 +30,13 @@ import (
 type (
 	// Want starts a session, or widens the running one.
 	Want struct {
-		Why    string
-		Until  codec.Index    // the session ends when the ledger has this index; 0: at the leader's head
-		Behind uint64         // without Until: skip the session unless the leader is more than this many blocks ahead
-		Repair storer.Filler  // fill its holes instead. Any peer may help: the ledger's own tree proves the blocks
-		State  bool           // fetch the group's state first, and then the log behind it
-		Mends  bool           // the session replaces damaged data of a running member. A checkpoint need not be ahead of its rows
-		Reply  *actor.Address // gets VotersStated and Done
+		Why          string
+		Until        codec.Index    // the session ends when the ledger has this index; 0: at the leader's head
+		Behind       uint64         // without Until: skip the session unless the leader is more than this many blocks ahead
+		Repair       storer.Filler  // fill its holes instead. Any peer may help: the ledger's own tree proves the blocks
+		State        bool           // fetch the group's state first, and then the log behind it
+		InBackground bool           // this member lacks nothing, and replaces damaged data. A checkpoint need not be ahead of its rows
+		Reply        *actor.Address // gets VotersStated and Done
 	}
 	// LeaderSeen names the leader that Raft follows. It is empty if there is none.
 	LeaderSeen struct{ Peer codec.PeerID }
@@ -77,10 +77,10 @@ type Config struct {
 // Actor is what others have of the coordinator: its address, and what it publishes. Any goroutine may use it.
 type Actor struct {
 	actor.Address
-	view   atomic.Pointer[status.SyncStatus]
-	mends  atomic.Bool
-	totals atomic.Pointer[Totals]
-	past   atomic.Pointer[[]endedSession] // newest first
+	view         atomic.Pointer[status.SyncStatus]
+	inBackground atomic.Bool
+	totals       atomic.Pointer[Totals]
+	past         atomic.Pointer[[]endedSession] // newest first
 }
 
 // Start starts the actor.
@@ -92,8 +92,8 @@ func (a *Actor) Start(env actor.Env, cfg Config) {
 // Session returns the running session, or else the last one, or nil. Do not change it.
 func (a *Actor) Session() *status.SyncStatus { return a.view.Load() }
 
-// Mends reports whether that session replaces damaged data. The node lacks nothing meanwhile.
-func (a *Actor) Mends() bool { return a.mends.Load() }
+// InBackground reports whether that session only replaces damaged data of a member that goes on working.
+func (a *Actor) InBackground() bool { return a.inBackground.Load() }
 
 // Totals returns the sums of all sessions.
 func (a *Actor) Totals() (t Totals) {

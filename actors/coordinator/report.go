@@ -34,7 +34,9 @@ type reporter struct {
 }
 
 // requested publishes what the next session is for.
-func (r *reporter) requested(w Want) { r.shared.mends.Store(w.Mends && (w.Repair != nil || w.State)) }
+func (r *reporter) requested(w Want) {
+	r.shared.inBackground.Store(w.InBackground && (w.Repair != nil || w.State))
+}
 
 // disputed reports the first dispute among the voters. d may be nil.
 func (r *reporter) disputed(d *catchup.DisputeError) {

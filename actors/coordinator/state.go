@@ -80,7 +80,7 @@ func (c *coordinator) leastCheckpoint() codec.Index {
 	behind := codec.Index(max(LeastLog, rows) / max(block, 1) * codec.BlockEntries)
 	v, _ := c.cfg.Replay.View()
 	least := v.Applied + 1
-	if c.s.want.Mends {
+	if c.s.want.InBackground {
 		least = 1
 	}
 	return max(least, c.Ledger.Begin().Index, newest-min(newest, behind))
@@ -138,7 +138,9 @@ func (c *coordinator) chooseMark() {
 		f.first, f.firstAt = newest, now
 		return
 	}
-	if !ok || now.Sub(f.firstAt) < markEvery/2 || f.mark != 0 && now.Sub(f.markedAt) < markRetry && f.choice.Possible(f.mark) {
+	tooEarly := now.Sub(f.firstAt) < markEvery/2 // to tell how fast the group writes
+	markHolds := f.mark != 0 && now.Sub(f.markedAt) < markRetry && f.choice.Possible(f.mark)
+	if !ok || tooEarly || markHolds {
 		return
 	}
 	f.ahead = min(max(2*f.ahead, markAhead), markMost)

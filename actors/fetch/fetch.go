@@ -54,7 +54,7 @@ type Config struct {
 	Peer         codec.PeerID
 	Coordinator  *actor.Address
 	Uncompressed bool           // never ask for compressed blocks
-	Stray        *atomic.Uint64 // counts frames that belong to no open lease
+	Stray        *atomic.Uint64 // counts frames that belong to no open lease. As messages, they could fill a mailbox
 	Panicked     func(error)    // gets a panic, which ends this actor alone
 }
 

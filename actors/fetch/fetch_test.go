@@ -237,9 +237,9 @@ func TestCancelWithoutEnd(t *testing.T) {
 	})
 }
 
-// On a slow line, blocks that were sent before the Cancel arrive for a long time. The
+// On a slow link, blocks that were sent before the Cancel arrive for a long time. The
 // stream stays open meanwhile, up to a limit (fault M3).
-func TestCancelOnASlowLine(t *testing.T) {
+func TestCancelOnASlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newFetching(t)
 		x.send(fetchOf(1, 0, 100), codec.Cancel{Lease: 1})

@@ -42,7 +42,7 @@ func (r *raftActor) execute(m replay.Execute) {
 		m.Reply(codec.Answer{Status: codec.CallNotLeader, Leader: r.core.LeaderPeer()})
 		return
 	}
-	if m.Full = r.disks.noRoom(); m.Full != "" && r.disks.exhausted() {
+	if m.Full = r.disks.noRoom(); m.Full != "" && r.disks.stuck() {
 		m.Refuse()
 		return
 	}

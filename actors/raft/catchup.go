@@ -67,6 +67,6 @@ func (t *syncTrigger) lookForState(now time.Time, gone, damaged bool) {
 		t.start(coordinator.Want{Why: "the rows of this node are gone, and its log begins later", State: true})
 	case damaged:
 		t.stateAt = now
-		t.start(coordinator.Want{Why: "the rows of this node are damaged", State: true, Mends: true})
+		t.start(coordinator.Want{Why: "the rows of this node are damaged", State: true, InBackground: true})
 	}
 }

@@ -64,6 +64,6 @@ func TestTriggerFetchesTheState(t *testing.T) {
 	require.Len(t, *wants, 1)
 	s.lookForState(now.Add(stateRetry), false, true)
 	require.Len(t, *wants, 2)
-	require.True(t, (*wants)[0].State && !(*wants)[0].Mends)
-	require.True(t, (*wants)[1].State && (*wants)[1].Mends, "any checkpoint repairs damaged rows")
+	require.True(t, (*wants)[0].State && !(*wants)[0].InBackground)
+	require.True(t, (*wants)[1].State && (*wants)[1].InBackground, "any checkpoint repairs damaged rows")
 }

@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	stuckAfter     = time.Second     // time without a commit after which a leader asks about disks
-	exhaustedAfter = 2 * time.Second // time without a commit after which full disks are taken to have no room for deletes either
-	askDisksEvery  = time.Second     // the interval between questions about disks
-	askDisksTime   = 2 * time.Second // timeout of an answer
-	askDisksAfter  = 16              // blocks after which a leader asks, so that it stops writes before the followers drop them
+	suspectAfter  = time.Second     // time without a commit after which a leader asks about disks
+	refuseAfter   = 2 * time.Second // time without a commit after which full disks are taken to have no room for deletes either
+	askDisksEvery = time.Second     // the interval between questions about disks
+	askDisksTime  = 2 * time.Second // timeout of an answer
+	askDisksAfter = 16              // blocks after which a leader asks, so that it stops writes before the followers drop them
 	// exhaustedShare is the part of Ledger.Left that a follower with an exhausted disk stores in one tick. An entry takes several times
 	// its size until the databases have flushed it.
 	exhaustedShare = 16
@@ -64,7 +64,7 @@ func (d *disks) tick() {
 		_ = d.core.HandOver(func(m codec.Member) bool { return d.room[m.Peer] }) // if no voter has room, the next tick tries again
 	}
 	blocks := d.Ledger.Head().Blocks
-	suspect := now.Sub(d.progressAt) >= stuckAfter || len(full) > 0
+	suspect := now.Sub(d.progressAt) >= suspectAfter || len(full) > 0
 	if blocks >= d.blocks+askDisksAfter || suspect && now.Sub(d.asked) >= askDisksEvery {
 		d.asked, d.blocks = now, blocks
 		d.askVoters()
@@ -112,8 +112,8 @@ func (d *disks) answer(leads bool) codec.Answer {
 	return codec.Answer{Status: codec.CallOK}
 }
 
-// exhausted reports whether nothing has been committed for so long that full disks seem to have no room for deletes either.
-func (d *disks) exhausted() bool { return d.Sched.Now().Sub(d.progressAt) >= exhaustedAfter }
+// stuck reports whether nothing has been committed for so long that full disks seem to have no room for deletes either.
+func (d *disks) stuck() bool { return d.Sched.Now().Sub(d.progressAt) >= refuseAfter }
 
 // fullDisks lists the voters whose disks are known to be full, sorted.
 func (d *disks) fullDisks() (full []codec.PeerID) {

@@ -2,7 +2,6 @@ package raft
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/logmesh/logmesh/codec"
@@ -67,7 +66,7 @@ func (j *joiner) tick() {
 // listed reports whether a configuration lists this node as it wants to be listed.
 func (j *joiner) listed(config codec.Configuration, id codec.RaftID) bool {
 	m, member := config.Member(id)
-	observes := j.role == codec.RoleObserver || config.Restricted && !m.Granted().MayVote()
+	observes := j.role == codec.RoleObserver || membership.MustObserve(config, m)
 	return member && (m.Role == codec.RoleObserver) == observes && (len(m.Addrs) > 0 || len(j.addrs()) == 0)
 }
 
@@ -101,11 +100,9 @@ func (j *joiner) leaderChanged() { j.notBefore, j.backoff = time.Time{}, 0 }
 // heardLeader reports whether a leader has answered lately.
 func (j *joiner) heardLeader(now time.Time) bool { return now.Sub(j.answeredAt) < joinTimeout }
 
-// votersStated looks at the configuration that a peer has stated to a new node. A restricted group tells the members'
-// addresses only to nodes that may join.
+// votersStated looks at the configuration that a peer has stated to a new node.
 func (j *joiner) votersStated(config codec.Configuration) {
-	addressed := slices.ContainsFunc(config.Members, func(m codec.Member) bool { return len(m.Addrs) > 0 })
-	if config.Restricted && !addressed && j.refusal == "" {
+	if membership.Hidden(config) && j.refusal == "" {
 		j.refusal = membership.NotInvited(j.Self)
 	}
 }

@@ -83,7 +83,7 @@ func (m *logMend) fetch() {
 		return
 	}
 	m.fetching = true
-	m.sync.start(coordinator.Want{Why: "blocks are damaged here", Repair: m.mend, Mends: true})
+	m.sync.start(coordinator.Want{Why: "blocks are damaged here", Repair: m.mend, InBackground: true})
 }
 
 // syncDone goes on after a session, if that was for this repair.

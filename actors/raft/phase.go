@@ -12,7 +12,7 @@ import (
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 )
 
-// A phase says how far the actor is on its way into the group. It leaves running only for a moment, in align.
+// A phase says how far the actor is on its way into the group. It is a matter of this actor alone: people see a status.Phase.
 type phase int
 
 const (
@@ -20,6 +20,7 @@ const (
 	repairing               // the ledger has holes; the node neither votes nor acknowledges until they are filled
 	catchingUp              // a new ledger gets the group's log
 	running                 // Raft is open
+	failed                  // Raft could not be opened, and the group stops
 )
 
 const (
@@ -30,7 +31,7 @@ const (
 // begin enters the first phase that is not over.
 func (r *raftActor) begin() {
 	switch {
-	case r.phase == running: // another session has succeeded while the timer for this retry ran
+	case r.phase >= running: // another session has ended while the timer for this retry ran
 	case r.founder.wait != "":
 		r.phase = waiting
 		r.Publish()
@@ -61,6 +62,7 @@ func (r *raftActor) syncDone(err error) {
 	r.sync.ended()
 	r.mend.syncDone(err)
 	switch {
+	case r.phase == failed:
 	case r.phase == running:
 		r.stepHeld()
 	case r.phase == repairing && err != nil:
@@ -86,11 +88,12 @@ func (r *raftActor) syncDone(err error) {
 
 func (r *raftActor) tickWithoutRaft() {
 	switch err := r.Ledger.Damaged(); {
+	case r.phase == failed:
+	case err != nil && len(r.Ledger.Holes()) > 0: // the next opening repairs it again
+		r.Fail(err)
 	case r.phase == waiting:
 		r.founder.tick()
 		r.begin()
-	case r.phase == repairing && err != nil: // the next opening repairs it again
-		r.Fail(err)
 	default:
 		r.lookAround()
 		r.refresh()
@@ -99,6 +102,7 @@ func (r *raftActor) tickWithoutRaft() {
 
 // open opens Raft. A synced view that is ahead of what Raft had is adopted first.
 func (r *raftActor) open() error {
+	r.phase = failed // unless it succeeds
 	if _, err := r.Ledger.AdoptHead(); err != nil {
 		return fmt.Errorf("adopt the synced log: %w", err)
 	}
@@ -153,7 +157,7 @@ func (r *raftActor) align(m replay.AlignLog) {
 	reopens := wasRunning && !groupdir.Has(r.Ledger, m.Origin.At.Index, m.Origin.At.Term)
 	if reopens {
 		r.driver.Close(actor.ClosedAnswer)
-		r.phase = catchingUp
+		r.phase = failed // unless it is opened again
 	}
 	err := groupdir.Align(r.Ledger, m.Origin)
 	if err == nil && reopens {

@@ -2,12 +2,10 @@ package raft
 
 import (
 	"errors"
-	"time"
 
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/internal/engine/membership"
-	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
 // policy carries out what the rules of membership decide. It has no rule of its own.
@@ -15,7 +13,6 @@ type policy struct {
 	*base
 	rules *membership.Rules
 	facts func() *membership.Facts
-	state *state.State                                           // for the group's time
 	send  func(w membership.Write, done func()) (abandon func()) // Config.Write
 
 	abandon func() // gives the last write up
@@ -46,8 +43,8 @@ func (p *policy) tick() {
 			p.Logger.Debug("the absent member is not removed yet", "peer", m.Peer, "err", err)
 		}
 	}
-	if f.Leads && f.Config.Restricted {
-		if m, err := p.core.Expire(time.Unix(0, p.state.Estimate(f.Now))); err != nil {
+	if now, ok := p.rules.ExpiryTime(f); ok {
+		if m, err := p.core.Expire(now); err != nil {
 			p.Logger.Debug("a member whose right has ended is not removed yet", "err", err)
 		} else if m.RaftID != 0 {
 			p.write(p.rules.Expired(f, m))

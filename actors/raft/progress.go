@@ -30,9 +30,8 @@ type progress struct {
 func (p *progress) hurry() { p.sentAt = time.Time{} }
 
 // send reports to the other members, once a second.
-func (p *progress) send(leads bool) {
+func (p *progress) send(config codec.Configuration, leads bool) {
 	now := p.Sched.Now()
-	config := p.core.Configuration()
 	if _, ok := config.Member(p.Ledger.RaftID()); !ok || now.Sub(p.sentAt) < progressEvery {
 		return // a node that is not a member yet would be told that it was removed
 	}

@@ -2,10 +2,13 @@ package raft
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/logmesh/logmesh/actors/internal/actortest"
+	"github.com/logmesh/logmesh/actors/replay"
 	"github.com/logmesh/logmesh/codec"
 )
 
@@ -69,4 +72,41 @@ func TestCommitRate(t *testing.T) {
 	require.Positive(t, c.perSec())
 	see(8, 0)
 	require.Zero(t, c.perSec())
+}
+
+// A report counts only from the member that it names. Views keep the reports that they have.
+func TestProgressIsReceived(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := progress{base: newFollower(t, nil), state: actortest.NewState(t).State}
+		p.received("stranger", 8, codec.Progress{Blocks: 1}, false)
+		p.received("stranger", 7, codec.Progress{Blocks: 1}, false)
+		require.Empty(t, p.reports)
+		p.received("founder", 7, codec.Progress{Blocks: 1}, false)
+		shared := p.reports
+		p.received("founder", 7, codec.Progress{Blocks: 2}, false)
+		require.EqualValues(t, 1, shared[7].Blocks)
+		require.EqualValues(t, 2, p.reports[7].Blocks)
+	})
+}
+
+// A member reports once a second, or at once if that is urgent. A node that is no member does not report.
+func TestProgressIsSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sent := 0
+		net := &actortest.Network{OnSendRaft: func(codec.RaftID, codec.Message) bool { sent++; return true }}
+		p := progress{base: newFollower(t, net), state: actortest.NewState(t).State, replay: &replay.Actor{}}
+		config := p.core.Configuration()
+		p.send(config, false)
+		require.Zero(t, sent)
+		config = config.With(codec.Member{RaftID: p.Ledger.RaftID(), Peer: p.Self, Role: codec.RoleObserver})
+		p.send(config, false)
+		time.Sleep(progressEvery - 1)
+		p.send(config, false)
+		require.Equal(t, 1, sent)
+		time.Sleep(1)
+		p.send(config, false)
+		p.hurry()
+		p.send(config, false)
+		require.Equal(t, 3, sent)
+	})
 }

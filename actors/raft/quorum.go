@@ -14,7 +14,6 @@ const joinGrace = 3 * time.Second
 
 // quorum compares the voters with the bonds. It is for status reports, and decides nothing.
 type quorum struct {
-	stated  codec.Configuration           // by a peer, to a node that has no configuration of its own yet
 	joinIDs map[codec.PeerID]codec.RaftID // with which members have asked to join; an entry lasts as long as its bond
 	lost    *status.NoQuorum              // nil: a majority of the voters is reachable
 }

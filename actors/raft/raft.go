@@ -31,6 +31,7 @@ type raftActor struct {
 
 	phase     phase
 	seen      seen
+	stated    codec.Configuration        // by a peer, to a node that has no configuration of its own yet
 	working   bool                       // a work is in the mailbox
 	notifying bool                       // the timer of notifySoon runs
 	refusedAt time.Time                  // when a refused message was last logged
@@ -60,7 +61,7 @@ func newRaftActor(a *Actor, env actor.Env, cfg Config) *raftActor {
 	})
 	r.joiner = joiner{base: b, role: cfg.Role, addrs: cfg.Addrs, doubt: r.removal.doubt}
 	r.progress = progress{base: b, state: cfg.State, replay: cfg.Replay}
-	r.policy = policy{base: b, rules: cfg.Rules, state: cfg.State, send: cfg.Write, facts: r.facts}
+	r.policy = policy{base: b, rules: cfg.Rules, send: cfg.Write, facts: r.facts}
 	r.removal = removal{base: b, cause: func(at codec.Index) error { return cfg.Removed(at, r.members().Restricted) }}
 	r.disks, r.handOver = disks{base: b}, handOver{base: b}
 	r.mend = logMend{
@@ -129,7 +130,7 @@ func (r *raftActor) receiveWithoutRaft(m any) {
 	case actor.BondDown:
 		r.quorum.bondChanged(m.Peer)
 	case coordinator.VotersStated:
-		r.quorum.stated = m.Config
+		r.stated = m.Config
 		r.joiner.votersStated(m.Config)
 	}
 }
@@ -154,7 +155,7 @@ func (r *raftActor) receiveWithRaft(m any) (mayHaveWork bool) {
 	case actor.BondDown:
 		r.bond(m.Peer, false)
 	case coordinator.VotersStated:
-		r.quorum.stated = m.Config
+		r.stated = m.Config
 	case RemovalClaimed:
 		r.removal.claimed(m)
 	case HandOver:
@@ -223,7 +224,7 @@ func (r *raftActor) tick(count int) {
 	// These keep this node's place in the group. A node that was removed must learn that before it asks to join.
 	r.removal.tick()
 	r.stepHeld()
-	r.progress.send(r.seen.leads())
+	r.progress.send(r.core.Configuration(), r.seen.leads())
 	r.joiner.tick()
 	waitsToJoin := !r.removal.wasMember && r.joiner.heardLeader(now) // a leader only writes to members
 	r.sync.lookForLeader(count, r.core.Status().LeaderID != 0 || waitsToJoin)
@@ -255,7 +256,7 @@ func (r *raftActor) bond(peer codec.PeerID, up bool) {
 			r.progress.hurry()
 		}
 	}
-	r.progress.send(r.seen.leads())
+	r.progress.send(r.core.Configuration(), r.seen.leads())
 }
 
 // isCounted reports whether this node leads or follows with the votes of others.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/logmesh/logmesh/actors/internal/actortest"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/internal/engine/ledger"
@@ -16,13 +15,8 @@ import (
 // A node whose log has its removal stays until a voter states that, too. The ledger remembers the removal.
 func TestRemovalWaitsForAVoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBase(t, nil)
+		b := newFollower(t, nil)
 		l := b.Ledger.(*ledger.Ledger)
-		require.NoError(t, l.Release(0, actortest.NewLog(t, 1, 100, "a").Blocks)) // "founder" is its voter
-		_, err := l.AdoptHead()
-		require.NoError(t, err)
-		b.core, err = consensus.Open(consensus.Config{ID: l.RaftID(), Log: l})
-		require.NoError(t, err)
 		var stops []error
 		b.Fail = func(err error) { stops = append(stops, err) }
 		r := removal{base: b, cause: func(at codec.Index) error { return fmt.Errorf("at %d", at) }}

@@ -19,7 +19,7 @@ type View struct {
 	Open             bool       // Raft runs
 	Role             codec.Role // of this node; 0: it is not a member
 
-	Members codec.Configuration     // Config, or while that is empty, the one that a peer stated. It decides nothing
+	Members codec.Configuration     // Config, or while that is empty, the one that a peer stated, which gives nobody a right
 	Rights  codec.Configuration     // see membership.Rights
 	Reports map[codec.RaftID]Report // of the other members
 
@@ -127,7 +127,7 @@ func (r *raftActor) members() codec.Configuration {
 		config = applied
 	}
 	if config.Voters() == 0 {
-		return r.quorum.stated
+		return r.stated
 	}
 	return config
 }
@@ -138,7 +138,7 @@ func (r *raftActor) rights() codec.Configuration {
 	if r.phase == running && r.core.Configuration().Index >= newest.Index {
 		newest = r.core.Configuration()
 	}
-	return membership.Rights(newest, r.Ledger.RaftID(), r.cfg.Invited || r.quorum.stated.Restricted)
+	return membership.Rights(newest, r.Ledger.RaftID(), r.cfg.Invited || r.stated.Restricted)
 }
 
 // facts returns what the rules of membership need to know. Raft runs.

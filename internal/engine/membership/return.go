@@ -72,7 +72,7 @@ func (r *Rules) prepareLeave(f *Facts, peer codec.PeerID, id codec.RaftID) (a co
 	if r.canPermitReturn(f) {
 		w = r.write(f, func(tx *state.Tx) { access.LetReturn(tx, r.log(), m) })
 	}
-	return wait("the leader notes first that it may return"), w
+	return wait("the leader records first that it may return"), w
 }
 
 // prepareExclusion decides on a request that takes rights away. The permissions to return with these rights are deleted first.

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/logmesh/logmesh/codec"
@@ -79,6 +80,33 @@ func (r *Rules) checkRight(f *Facts, peer codec.PeerID, request codec.Message) c
 		return wait("the leader does not know yet what the members may do")
 	}
 	return refuse(denial.Reason())
+}
+
+// Visible returns what a peer may know of a configuration: a stranger to a restricted group sees no addresses and rights.
+func (v *Invitees) Visible(now time.Time, rights codec.Configuration, peer codec.PeerID, config codec.Configuration) codec.Configuration {
+	if len(config.Members) > 0 && rights.Restricted && v.RightOf(now, rights, peer) == 0 {
+		return config.Public()
+	}
+	return config
+}
+
+// Hidden reports whether a configuration from a peer is what Visible shows to a stranger.
+func Hidden(config codec.Configuration) bool {
+	return config.Restricted && !slices.ContainsFunc(config.Members, func(m codec.Member) bool { return len(m.Addrs) > 0 })
+}
+
+// MustObserve reports whether the right of a member allows no other role than that of an observer.
+func MustObserve(config codec.Configuration, m codec.Member) bool {
+	return config.Restricted && !m.Granted().MayVote()
+}
+
+// ExpiryTime returns the group's time, up to which the leader ends rights: see consensus.Core.Expire. ok is false if this node
+// ends none.
+func (r *Rules) ExpiryTime(f *Facts) (t time.Time, ok bool) {
+	if !f.Leads || !f.Config.Restricted {
+		return t, false
+	}
+	return time.Unix(0, r.state.Estimate(f.Now)), true
 }
 
 // Expired returns the record of the removal of a member whose right has ended.

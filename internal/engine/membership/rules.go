@@ -8,8 +8,8 @@
 //	versions.go  which members understand a restricted group
 //
 // The package is pure. Each decision takes the Facts of the moment and reads the rows. It returns an answer, a Write, or a
-// member to remove. The Raft actor carries that out. Package access has the layout of the rows, and package consensus
-// keeps a quorum while the configuration changes.
+// member to remove. The Raft actor carries that out. Two other packages have a part in rights. Package access has the layout of
+// the rows. Package consensus makes the entries that change the configuration, and refuses those that would cost the quorum.
 //
 // Invariants:
 //   - At most one Write is under way. A rule that needs another one waits: it answers codec.CallUnavailable, and the
@@ -32,7 +32,7 @@ type Facts struct {
 	Config codec.Configuration // that Raft has applied
 	Rights codec.Configuration // see Rights
 
-	Member  bool // the configuration has listed this node since Raft was opened
+	Member  bool // the configuration has listed this node since its start
 	Leads   bool
 	Current bool // this node leads, and its rows have all that earlier leaders committed
 

@@ -8,9 +8,9 @@ import (
 	"github.com/logmesh/logmesh/codec"
 )
 
-// invited is the Port of a node that was invited to a restricted group. Until the node is a member, it presents its
+// presenter is the Port of a node that was invited to a restricted group. Until the node is a member, it presents its
 // invitation to each peer before its requests there. The peers refuse requests of others.
-type invited struct {
+type presenter struct {
 	Port
 	sched   actor.Scheduler
 	present codec.Present
@@ -27,7 +27,7 @@ const knownTime = time.Second
 
 // first presents the invitation to a peer if that does not have it yet, and then calls do. cancel ends whichever of the
 // two requests is under way.
-func (p *invited) first(to codec.PeerID, timeout time.Duration, do func() (cancel func())) (cancel func()) {
+func (p *presenter) first(to codec.PeerID, timeout time.Duration, do func() (cancel func())) (cancel func()) {
 	p.mu.Lock()
 	known := p.sched.Now().Sub(p.known[to]) < knownTime
 	p.mu.Unlock()
@@ -70,11 +70,11 @@ func (p *invited) first(to codec.PeerID, timeout time.Duration, do func() (cance
 }
 
 // Call implements Port.
-func (p *invited) Call(to codec.PeerID, m codec.Message, timeout time.Duration, done func(codec.Answer, error)) (cancel func()) {
+func (p *presenter) Call(to codec.PeerID, m codec.Message, timeout time.Duration, done func(codec.Answer, error)) (cancel func()) {
 	return p.first(to, timeout, func() func() { return p.Port.Call(to, m, timeout, done) })
 }
 
 // OpenSync implements Port.
-func (p *invited) OpenSync(to codec.PeerID, timeout time.Duration, done func(Conn, error)) (cancel func()) {
+func (p *presenter) OpenSync(to codec.PeerID, timeout time.Duration, done func(Conn, error)) (cancel func()) {
 	return p.first(to, timeout, func() func() { return p.Port.OpenSync(to, timeout, done) })
 }

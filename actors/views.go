@@ -13,15 +13,15 @@ import (
 	"github.com/logmesh/logmesh/status"
 )
 
-// snapshot has the views of the actors at one moment, from which Group.Status tells the phase and the members.
-type snapshot struct {
+// views has what the actors have published at one moment, from which Group.Status tells the phase and the members.
+type views struct {
 	g      *Group
 	now    time.Time
 	raft   raft.View
 	replay replay.View
 }
 
-func (x *snapshot) member(m codec.Member, s *status.Status) status.MemberStatus {
+func (x *views) member(m codec.Member, s *status.Status) status.MemberStatus {
 	out := status.MemberStatus{Peer: m.Peer, RaftID: m.RaftID, Role: m.Role, Addrs: m.Addrs, Leader: m.Peer == s.Leader, Self: m.Peer == s.Peer, Trails: -1}
 	out.Connected = out.Self || slices.Contains(s.Bonds, m.Peer)
 	if s.Restricted && (x.raft.Open || m.Grant != (codec.Grant{})) { // a node that nobody has invited learns no rights
@@ -49,7 +49,7 @@ func (x *snapshot) member(m codec.Member, s *status.Status) status.MemberStatus 
 const stallTime = 10 * time.Second
 
 // stalled reports whether the Raft actor, the saver or replay has waited for a write since stallTime.
-func (x *snapshot) stalled() bool {
+func (x *views) stalled() bool {
 	if !x.raft.Open || !x.g.running() {
 		return false
 	}
@@ -57,7 +57,9 @@ func (x *snapshot) stalled() bool {
 	return slices.ContainsFunc(since, func(t time.Time) bool { return !t.IsZero() && x.now.Sub(t) > stallTime })
 }
 
-func (x *snapshot) phase(s *status.Status) status.Phase {
+func (x *views) phase(s *status.Status) status.Phase {
+	fetches := s.Sync != nil && s.Sync.Needed > 0
+	lacksBlocks := fetches && s.Sync.Needed > s.Sync.Done && !x.g.coordinator.InBackground()
 	switch {
 	case isDone(x.g.done) && (errors.Is(x.g.Err(), ErrRemoved) || x.raft.Open && x.raft.Role == 0):
 		return status.PhaseRemoved
@@ -65,7 +67,7 @@ func (x *snapshot) phase(s *status.Status) status.Phase {
 		return status.PhaseStopped
 	case s.Missing > 0:
 		return status.PhaseRepairing
-	case s.Sync != nil && s.Sync.Needed > 0 && (!x.raft.Open || s.Sync.Needed > s.Sync.Done && !x.g.coordinator.Mends()):
+	case lacksBlocks || fetches && !x.raft.Open:
 		return status.PhaseCatchingUp
 	case !x.raft.Open || x.raft.Role == 0:
 		return status.PhaseJoining
@@ -76,7 +78,7 @@ func (x *snapshot) phase(s *status.Status) status.Phase {
 }
 
 // detail returns what this node waits for in its phase.
-func (x *snapshot) detail(s *status.Status) string {
+func (x *views) detail(s *status.Status) string {
 	switch s.Phase {
 	case status.PhaseReplaying:
 		if s.Stalled {
