@@ -1,9 +1,11 @@
 package logmesh_test
 
 import (
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -44,6 +46,31 @@ func TestSharedDirectory(t *testing.T) {
 	third, log := start("c")
 	require.NotContains(t, log, warning)
 	require.NoError(t, third.Close())
+}
+
+// A node that can neither found nor find its group says so, once.
+func TestNoPeerIsLogged(t *testing.T) {
+	dir, key := t.TempDir(), logmesh.NewKey()
+	warnings := func(cfg logmesh.Config, found bool) int {
+		file, err := os.Create(filepath.Join(t.TempDir(), "log"))
+		require.NoError(t, err)
+		defer file.Close()
+		cfg.Logger = slog.New(slog.NewTextHandler(file, nil))
+		n, err := logmesh.Open(t.Context(), cfg)
+		require.NoError(t, err)
+		_, err = n.Join(t.Context(), logmesh.GroupConfig{Key: key, Found: found})
+		require.NoError(t, errors.Join(err, n.Close()))
+		text, err := os.ReadFile(file.Name())
+		require.NoError(t, err)
+		return strings.Count(string(text), "no peer is configured")
+	}
+	require.Equal(t, 1, warnings(logmesh.Config{}, false))
+	peer, err := logmesh.Open(t.Context(), logmesh.Config{})
+	require.NoError(t, err)
+	defer peer.Close()
+	require.Zero(t, warnings(logmesh.Config{Peers: peer.Addrs()}, false))
+	require.Zero(t, warnings(logmesh.Config{Data: dir}, true))
+	require.Zero(t, warnings(logmesh.Config{Data: dir}, false), "a member starts again")
 }
 
 // Programs log the errors of Open. These do not repeat a ticket that is quoted, cut or in the wrong place.

@@ -91,6 +91,8 @@ func (g *Group) unreachable() []UnreachablePeer {
 	return append(out, g.net.Unreachable()...)
 }
 
+const noPeer = "no peer is configured: name one (Peers, --join), or found the group (Found, --found)"
+
 // whyNoBond prefers the reason of a member or configured peer. Others may refuse for no
 // reason.
 func (g *Group) whyNoBond(s Status) string {
@@ -112,7 +114,7 @@ func (g *Group) whyNoBond(s Status) string {
 		return whyNotFound(s.DHT, g.net.Searched())
 	}
 	if len(g.node.dial) == 0 && s.Log.IsZero() {
-		return "no peer is configured: name one (Peers, --join), or found the group (Found, --found)"
+		return noPeer
 	}
 	for _, c := range g.net.Configured() {
 		if c.Peer == "" {
@@ -207,7 +209,7 @@ func (g *Group) Wait(ctx context.Context, until Condition) (Status, error) {
 		}
 		select {
 		case <-ctx.Done():
-			return s, fmt.Errorf("the condition does not hold, the group is %s (members: %d, voters: %d, applied: %d): %w",
+			return s, fmt.Errorf("stopped waiting for the condition; the group is %s (members: %d, voters: %d, applied: %d): %w",
 				phaseText(s), len(s.Members), voters(s), s.Applied, ctx.Err())
 		case <-g.done:
 			return s, cmp.Or(g.Err(), ErrClosed)

@@ -22,5 +22,5 @@ func TestWaitNamesMembers(t *testing.T) {
 	end()
 	_, err = g.Wait(ended, logmesh.Voters(3))
 	require.ErrorIs(t, err, context.Canceled)
-	require.ErrorContains(t, err, "the group is online (members: 1, voters: 1, applied: ")
+	require.ErrorContains(t, err, "stopped waiting for the condition; the group is online (members: 1, voters: 1, applied: ")
 }
