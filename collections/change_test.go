@@ -147,8 +147,9 @@ func TestFieldOfAnotherType(t *testing.T) {
 	set := func(tx *machine.Tx) error { now.Set(tx, 2, changed{1}); return nil }
 	update(t, g, func(tx *machine.Tx) { old.Set(tx, 1, order{"new"}) })
 	require.EqualError(t, g.Update(t.Context(), set), "shop.orders: the field State is stored as text, and is int in this program: give the new field another name")
-	require.ErrorContains(t, g.View(t.Context(), func(v machine.View) error { now.Get(v, 1); return nil }),
-		"shop.orders: row 1 cannot be read as collections_test.changed: field State: ")
+	err := g.View(t.Context(), func(v machine.View) error { now.Get(v, 1); return nil })
+	require.ErrorContains(t, err, "shop.orders: row 1 cannot be read as collections_test.changed: field State: ")
+	require.ErrorContains(t, err, "give the new field another name")
 	update(t, g, func(tx *machine.Tx) { now.Delete(tx, 1) })
 	require.NoError(t, g.Update(t.Context(), set)) // the map was empty
 

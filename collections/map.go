@@ -61,12 +61,12 @@ func (m *Map[K, V]) keyText(tx *state.Tx, key string) string {
 func (m *Map[K, V]) keyed() bool { return m.of[0] != 0 }
 
 func (m *Map[K, V]) decode(tx *state.Tx, key string, data []byte) (x V) {
-	decode := value.DecodeKnown
+	decode, remedy := value.DecodeKnown, "; if a field has changed its type, change it back and give the new field another name"
 	if tx.Exact {
-		decode = value.Decode
+		decode, remedy = value.Decode, "" // the row may only have a field that V lacks
 	}
 	if err := decode(data, &x); err != nil {
-		failOlder(tx, "%s: row %v cannot be read as %T: %w", m.name, m.parse(tx, key), x, err)
+		failOlder(tx, "%s: row %v cannot be read as %T: %w%s", m.name, m.parse(tx, key), x, err, remedy)
 	}
 	return x
 }
