@@ -283,7 +283,7 @@ func (a *app) apiAddr() (string, error) {
 			return "", fmt.Errorf("no node runs in %s: %w", dir, err)
 		}
 		return "", hinted(fmt.Errorf("no node runs in %s: it has no %s", dir, api.NodeFileName),
-			"start it with `logmesh run --data %s`, or start the application that the directory belongs to", shell.Quote(dir))
+			"start it with `logmesh run --data %s`; if the directory belongs to a program with package admin, reach that with --node ADDRESS", shell.Quote(dir))
 	}
 	return "", err
 }

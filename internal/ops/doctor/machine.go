@@ -171,7 +171,8 @@ func (s *Subject) process(f *findings) {
 		f.fault(check, "start it again with `logmesh run --data "+shell.Quote(s.Data)+"`; look at its log for why it ended",
 			"no node runs in %s: the last one ended without stopping", s.Data)
 	case s.Data != "":
-		f.warn(check, "start it with `logmesh run --data "+shell.Quote(s.Data)+"`; only `logmesh log verify` looks for damage in its files", "no node runs in %s", s.Data)
+		f.warn(check, "start it with `logmesh run --data "+shell.Quote(s.Data)+"`; only `logmesh log verify` looks for damage in its files; "+
+			"if the directory belongs to a program with package admin, examine that with --node ADDRESS", "no node runs in %s", s.Data)
 	default:
 		f.fault(check, "say where its API is with --node ADDRESS, or where its directory is with --data DIR", "no node answers: %v", s.Silent)
 	}
