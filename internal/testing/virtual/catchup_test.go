@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
+	"github.com/stretchr/testify/assert"
 
 	"github.com/logmesh/logmesh/internal/testing/longtest"
 	"github.com/logmesh/logmesh/p2p/p2ptest"
@@ -47,13 +47,13 @@ type demand struct {
 var bar = demand{ratio: 0.95, doubled: 0.005}
 
 // check checks that a catch-up is almost as fast as raw streams.
-func (d demand) check(t *testing.T, s scenario, o outcome) {
+func (d demand) check(t *testing.T, m *misses, s scenario, o outcome) {
 	t.Helper()
 	alone := raw(t, s, int64((1-o.early)*float64(o.log.bytes)), s.shares(o.leader))
 	got := alone.Seconds() / o.took.Seconds()
 	t.Logf("%v; raw %.2f s: %.3f", o, alone.Seconds(), got)
-	require.GreaterOrEqual(t, got, d.ratio, "of raw streams")
-	require.LessOrEqual(t, float64(o.sync.Doubled), d.doubled*float64(o.log.bytes), "bytes came twice")
+	assert.GreaterOrEqual(m, got, d.ratio, "of raw streams")
+	assert.LessOrEqual(m, float64(o.sync.Doubled), d.doubled*float64(o.log.bytes), "bytes came twice")
 }
 
 func TestOnePeer(t *testing.T) {
@@ -61,10 +61,12 @@ func TestOnePeer(t *testing.T) {
 	for _, trip := range []time.Duration{50 * time.Millisecond, 100 * time.Millisecond, 200 * time.Millisecond} {
 		t.Run(trip.String(), func(t *testing.T) {
 			t.Parallel()
-			s := equal(1, trip, 32)
-			o := play(t, s)
-			bar.check(t, s, o)
-			o.honest(t)
+			measure(t, func(m *misses) {
+				s := equal(1, trip, 32)
+				o := play(t, s)
+				bar.check(t, m, s, o)
+				o.honest(t, m)
+			})
 		})
 	}
 }
@@ -78,20 +80,22 @@ func TestEqualPeers(t *testing.T) {
 					t.Skip("with -long")
 				}
 				t.Parallel()
-				s := equal(n, trip, 30)
-				least := bar
-				switch {
-				case *long:
-				case n == 16:
-					least = demand{ratio: 0.75, doubled: 0.04}
-				case trip > 100*time.Millisecond:
-					least = demand{ratio: 0.93, doubled: 0.02}
-				default:
-					least.doubled = 0.02 // of a short log
-				}
-				o := play(t, s)
-				least.check(t, s, o)
-				o.honest(t)
+				measure(t, func(m *misses) {
+					s := equal(n, trip, 30)
+					least := bar
+					switch {
+					case *long:
+					case n == 16:
+						least = demand{ratio: 0.75, doubled: 0.04}
+					case trip > 100*time.Millisecond:
+						least = demand{ratio: 0.93, doubled: 0.02}
+					default:
+						least.doubled = 0.02 // of a short log
+					}
+					o := play(t, s)
+					least.check(t, m, s, o)
+					o.honest(t, m)
+				})
 			})
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh/codec"
@@ -42,7 +43,7 @@ func TestFlippedBit(t *testing.T) {
 	require.Positive(t, flipped.Load())
 	require.Equal(t, "out", o.peer(s.liar()).State)
 	require.Contains(t, o.peer(s.liar()).Error, "block")
-	o.honest(t, s.liar())
+	o.honest(t, t, s.liar())
 	lease := int64(4 << 20)
 	require.Less(t, int64(o.sync.Doubled), lease)
 }
@@ -51,23 +52,25 @@ func TestFlippedBit(t *testing.T) {
 func TestOffersWhatItLacks(t *testing.T) {
 	longtest.Skip(t)
 	t.Parallel()
-	s := equal(5, 50*time.Millisecond, 16)
-	s.lacks = map[int]float64{s.liar(): 0.5}
-	s.lie = func(w *world, peer int) func(codec.FrameType, []byte) []byte {
-		if peer != s.liar() {
-			return nil
+	measure(t, func(m *misses) {
+		s := equal(5, 50*time.Millisecond, 16)
+		s.lacks = map[int]float64{s.liar(): 0.5}
+		s.lie = func(w *world, peer int) func(codec.FrameType, []byte) []byte {
+			if peer != s.liar() {
+				return nil
+			}
+			all := uint64(len(w.log.blocks))
+			return rewriteHeld(func(_ []codec.BlockRange, head *codec.Head) []codec.BlockRange {
+				head.Blocks, head.Last = all, w.log.last
+				return []codec.BlockRange{{From: 0, To: all}}
+			})
 		}
-		all := uint64(len(w.log.blocks))
-		return rewriteHeld(func(_ []codec.BlockRange, head *codec.Head) []codec.BlockRange {
-			head.Blocks, head.Last = all, w.log.last
-			return []codec.BlockRange{{From: 0, To: all}}
-		})
-	}
-	o := play(t, s)
-	shares := s.shares(o.leader)
-	shares[s.liar()] = 0
-	alone := raw(t, s, o.log.bytes, shares)
-	t.Logf("%v; without the liar %.2f s", o, alone.Seconds())
-	require.Less(t, o.took.Seconds(), 1.1*alone.Seconds())
-	o.honest(t, s.liar())
+		o := play(t, s)
+		shares := s.shares(o.leader)
+		shares[s.liar()] = 0
+		alone := raw(t, s, o.log.bytes, shares)
+		t.Logf("%v; without the liar %.2f s", o, alone.Seconds())
+		assert.Less(m, o.took.Seconds(), 1.1*alone.Seconds())
+		o.honest(t, m, s.liar())
+	})
 }

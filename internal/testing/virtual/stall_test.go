@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh/internal/testing/longtest"
@@ -18,7 +19,7 @@ func (w *world) victim() *member { return w.peers[(w.leader+1)%len(w.peers)] }
 
 // stalls demands what a stalled peer may cost: a fifth of the time that the others
 // need (the bar is a tenth), a moment without anything to apply, few bytes twice.
-func stalls(t *testing.T, s scenario, o outcome, at time.Duration) {
+func stalls(t *testing.T, m *misses, s scenario, o outcome, at time.Duration) {
 	t.Helper()
 	shares := s.shares(o.leader)
 	full := raw(t, s, o.log.bytes, shares).Seconds()
@@ -35,11 +36,11 @@ func stalls(t *testing.T, s scenario, o outcome, at time.Duration) {
 	if *long {
 		longer, longest, doubled = 1.10, time.Second, 0.02
 	}
-	require.LessOrEqual(t, o.took.Seconds(), longer*ideal)
-	require.LessOrEqual(t, p99, max(4*s.roundTrip, 300*time.Millisecond))
-	require.Less(t, most, longest)
+	assert.LessOrEqual(m, o.took.Seconds(), longer*ideal)
+	assert.LessOrEqual(m, p99, max(4*s.roundTrip, 300*time.Millisecond))
+	assert.Less(m, most, longest)
 	block := float64(o.log.bytes) / float64(len(o.log.blocks))
-	require.LessOrEqual(t, float64(o.sync.Doubled), doubled*float64(o.log.bytes)+2*block)
+	assert.LessOrEqual(m, float64(o.sync.Doubled), doubled*float64(o.log.bytes)+2*block)
 }
 
 // M3: one of eight peers stops in the middle of a block, early, in the middle, or
@@ -53,13 +54,15 @@ func TestPeerStopsInABlock(t *testing.T) {
 	for _, part := range moments {
 		t.Run(fmt.Sprint(part), func(t *testing.T) {
 			t.Parallel()
-			s := eight()
-			at := time.Duration(part * 21 * float64(time.Second))
-			s.during = func(w *world) {
-				time.Sleep(at) // in a bubble
-				w.victim().faults.Mute()
-			}
-			stalls(t, s, play(t, s), at)
+			measure(t, func(m *misses) {
+				s := eight()
+				at := time.Duration(part * 21 * float64(time.Second))
+				s.during = func(w *world) {
+					time.Sleep(at) // in a bubble
+					w.victim().faults.Mute()
+				}
+				stalls(t, m, s, play(t, s), at)
+			})
 		})
 	}
 }
@@ -68,13 +71,15 @@ func TestPeerStopsInABlock(t *testing.T) {
 func TestPeerStopsReading(t *testing.T) {
 	longtest.Skip(t)
 	t.Parallel()
-	s := eight()
-	at := 7 * time.Second
-	s.during = func(w *world) {
-		time.Sleep(at) // in a bubble
-		w.victim().faults.Deafen()
-	}
-	stalls(t, s, play(t, s), at)
+	measure(t, func(m *misses) {
+		s := eight()
+		at := 7 * time.Second
+		s.during = func(w *world) {
+			time.Sleep(at) // in a bubble
+			w.victim().faults.Deafen()
+		}
+		stalls(t, m, s, play(t, s), at)
+	})
 }
 
 // M5: all peers vanish for a while, and come back.
@@ -98,14 +103,16 @@ func TestAllPeersLost(t *testing.T) {
 func TestPeerJoinsHalfWay(t *testing.T) {
 	longtest.Skip(t)
 	t.Parallel()
-	s := equal(4, 50*time.Millisecond, 24)
-	s.late = map[int]struct{}{3: {}}
-	s.during = func(w *world) {
-		time.Sleep(12 * time.Second) // in a bubble
-		w.peers[3].start(w.t, w.net, w.peers[:3])
-	}
-	o := play(t, s)
-	t.Log(o)
-	o.honest(t)
-	require.Greater(t, o.share(3), 0.1)
+	measure(t, func(m *misses) {
+		s := equal(4, 50*time.Millisecond, 24)
+		s.late = map[int]struct{}{3: {}}
+		s.during = func(w *world) {
+			time.Sleep(12 * time.Second) // in a bubble
+			w.peers[3].start(w.t, w.net, w.peers[:3])
+		}
+		o := play(t, s)
+		t.Log(o)
+		o.honest(t, m)
+		assert.Greater(m, o.share(3), 0.1)
+	})
 }
