@@ -2,7 +2,7 @@
 // keeps one request in flight: while a lease is open, further Fetches wait in order.
 //
 // The coordinator sends it the frames for the peer: codec.AvailabilityRequest, Fetch, Extend, Trim and Cancel. The actor
-// decompresses and hashes each block that arrives, and passes it on. The coordinator's plan verifies the block by that hash.
+// decompresses and hashes each block that arrives, and passes it on. The coordinator's plan verifies the block by its hash.
 //
 // The mailbox has the plan's commands, and at most stream.MaxUnhandled frames. Then the stream's reader waits.
 package fetch

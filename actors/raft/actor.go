@@ -1,6 +1,6 @@
 // Package raft has the actor that takes part in the group's consensus. It owns the Raft core of package consensus and the
 // raft view of the ledger. It hands committed entries to replay, and asks the coordinator for a catch-up when this node is
-// behind. Who may join, return or stay is decided in package membership.
+// behind. Package membership decides who may join, return or stay.
 //
 // The actor goes through phases, and runs Raft only in the last one; see phase.go. Each chore is a type with its own file:
 //

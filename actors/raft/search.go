@@ -30,8 +30,8 @@ type leaderSearch struct {
 	err        error
 }
 
-// begin asks the peers in first, and then all bonded ones. Of those in first it asks the
-// bonded ones first: the others may be dead, and a dial to one of them takes seconds.
+// begin asks the peers in first, and then all bonded peers. Within first, the bonded peers
+// come before the others: these may be dead, and a dial to one of them takes seconds.
 func (s *leaderSearch) begin(first []codec.PeerID) {
 	bonds := s.Network.Bonds()
 	for _, p := range first {

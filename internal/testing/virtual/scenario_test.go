@@ -244,7 +244,7 @@ func (m *misses) Errorf(format string, args ...any) { *m = append(*m, fmt.Sprint
 // mostRuns is how often measure tries.
 const mostRuns = 5
 
-// measure demands that the best of mostRuns runs keeps all limits of time and bytes, which run checks on m. What it checks on t
+// measure demands that the best of mostRuns runs keeps all limits of time and bytes, which run checks on m. The checks on t
 // must hold in each run. Lost packets make a run slower, and never faster: at a round trip of 200 ms, two losses in a row
 // take a third of QUIC's rate for many seconds.
 func measure(t *testing.T, run func(m *misses)) {
