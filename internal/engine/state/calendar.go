@@ -81,8 +81,10 @@ func (c *Calendar) follow(step time.Duration, now int64) {
 	switch {
 	case step > doubtTime:
 		c.ahead(step, now)
-	case step < -doubtTime && (c.Follow || c.Offset+step >= min(c.Offset, 0)-doubtTime):
+	case step < -doubtTime && c.Follow:
 		c.back(-step)
+	case step < -doubtTime && c.Offset+step >= min(c.Offset, 0)-doubtTime:
+		c.back(c.withoutOvershoot(-step))
 	case step >= -doubtTime && (max(step, 0)-c.Lag).Abs() > maxGap:
 		c.Lag = max(step, 0)
 	}
@@ -103,6 +105,18 @@ func (c *Calendar) ahead(step time.Duration, now int64) {
 	}
 	copy(c.Gaps[1:], c.Gaps[:])
 	c.Gaps[0] = gap
+}
+
+// withoutOvershoot returns the length of the newest gaps if a step back undoes them and goes up to doubtTime further, and
+// otherwise the step. If the date followed such a step, the next start with right clocks would count the difference as an outage.
+func (c *Calendar) withoutOvershoot(step time.Duration) time.Duration {
+	var sum time.Duration
+	for _, g := range c.Gaps {
+		if sum = min(sum, lastWall-g.Length) + g.Length; sum <= step && step-sum <= doubtTime {
+			return sum
+		}
+	}
+	return step
 }
 
 // back moves the date back, and takes the step off the newest gaps.

@@ -310,6 +310,21 @@ func TestSmallStepAndRestart(t *testing.T) {
 	require.False(t, l.asks())
 }
 
+// A clock that was days ahead is set back by hours too many, and is right again at the next start. That is no outage.
+func TestClockSetBackTooFar(t *testing.T) {
+	for _, jumps := range [][]time.Duration{{9 * day}, {3 * day, 9 * day}} {
+		l := newLone(t, 0)
+		l.set("a", 3*time.Hour)
+		for _, ahead := range append(jumps, -4*time.Hour) {
+			l.ahead[0] = ahead
+			l.pass(5 * time.Second)
+		}
+		l.restart(time.Second, 0)
+		l.left("a", 3*time.Hour)
+		l.dated(0)
+	}
+}
+
 // Each row loses the outages after its write, also if a wrong clock came between them.
 func TestSeveralGaps(t *testing.T) {
 	l := newLone(t, 0)
