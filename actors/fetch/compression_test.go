@@ -15,20 +15,20 @@ import (
 
 // deliver delivers blocks for a time span. The rate depends on the compression. It
 // returns how long compression was on.
-func (p *compression) deliver(now *time.Time, span time.Duration, ratio, uncompressed, compressed float64) (on time.Duration) {
+func (c *compression) deliver(now *time.Time, span time.Duration, ratio, uncompressed, compressed float64) (on time.Duration) {
 	const size = 16 << 10
-	p.waits(*now)
+	c.waits(*now)
 	for end := now.Add(span); now.Before(end); {
 		rate := uncompressed
-		if p.on {
+		if c.on {
 			rate = compressed
 		}
 		step := time.Duration(size / rate * float64(time.Second))
-		if p.on {
+		if c.on {
 			on += step
 		}
 		*now = now.Add(step)
-		p.arrived(*now, size, func() float64 { return ratio })
+		c.arrived(*now, size, func() float64 { return ratio })
 	}
 	return on
 }

@@ -103,7 +103,7 @@ func TestProgressIsSent(t *testing.T) {
 		time.Sleep(progressEvery - 1)
 		p.send(config, false)
 		require.Equal(t, 1, sent)
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		p.send(config, false)
 		p.hurry()
 		p.send(config, false)
