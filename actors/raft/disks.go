@@ -30,6 +30,11 @@ var askRoom = &codec.Propose{}
 // entries that were on their way. The follower stores these.
 type disks struct {
 	*base
+	diskAnswers
+}
+
+// diskAnswers is the part of disks that is reset. Goroutines read the base meanwhile.
+type diskAnswers struct {
 	room       map[codec.PeerID]bool // the last answer of each voter; absent: unknown
 	asked      time.Time
 	blocks     uint64 // of the log when the leader last asked
@@ -50,7 +55,7 @@ func (d *disks) tick() {
 		}
 	}
 	if !st.Lead {
-		*d = disks{base: d.base, room: map[codec.PeerID]bool{}, progressAt: now, asked: d.asked, leaderFull: d.leaderFull && exhausted}
+		d.diskAnswers = diskAnswers{room: map[codec.PeerID]bool{}, progressAt: now, asked: d.asked, leaderFull: d.leaderFull && exhausted}
 		if exhausted {
 			d.followExhausted(now)
 		}

@@ -115,7 +115,7 @@ func (r *raftActor) open() error {
 	r.phase, r.core, r.driver = running, core, consensus.NewDriver(core, r.Ledger, r)
 	own, _ := core.Configuration().Member(r.Ledger.RaftID())
 	r.readiness = readiness{ready: own.Role == codec.RoleVoter}
-	r.progress.rate, r.disks = commitRate{}, disks{base: &r.base, room: map[codec.PeerID]bool{}}
+	r.progress.rate, r.disks.diskAnswers = commitRate{}, diskAnswers{room: map[codec.PeerID]bool{}}
 	r.Readable(max(r.Ledger.HardState().Commit, r.Ledger.HeadCursor().Index))
 	for _, p := range r.Network.Bonds() {
 		r.bond(p, true)
