@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh/actors/internal/actor"
+	"github.com/logmesh/logmesh/actors/internal/actortest"
 	"github.com/logmesh/logmesh/codec"
 )
 
@@ -170,5 +171,19 @@ func TestReadsShare(t *testing.T) {
 		for range 500 {
 			require.EqualValues(t, 2, <-got)
 		}
+	})
+}
+
+// A read whose context has ended asks no leader, so it cannot succeed by chance.
+func TestReadWithAnEndedContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newLone(t, true, &actortest.Network{})
+		x.execute("a")
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		_, err := x.ReadIndex(ctx)
+		require.ErrorIs(t, err, context.Canceled)
+		synctest.Wait()
+		require.Zero(t, x.Counts().Reads.Rounds)
 	})
 }

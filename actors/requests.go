@@ -58,6 +58,9 @@ func (g *Group) Await(ctx context.Context, call *Call) (o state.Outcome, maybe b
 
 // ReadIndex returns an index at which a read is linearizable (thesis, section 6.4).
 func (g *Group) ReadIndex(ctx context.Context) (codec.Index, error) {
+	if err := ctx.Err(); err != nil && g.running() { // otherwise a quick answer may win
+		return 0, err
+	}
 	return awaitResult(ctx, g, g.Confirm)
 }
 
