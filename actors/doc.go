@@ -13,7 +13,7 @@
 //	raft/saver   the writes that Raft syncs
 //
 // This package has the Group, which starts the actors and is their face to the node, and the Handler, which the network calls.
-// None of these packages promises compatibility; the public API is the root package.
+// The actors' packages promise no compatibility. The public API is the root package.
 //
 // # A block
 //

@@ -11,9 +11,6 @@ import (
 	"github.com/logmesh/logmesh/codec"
 )
 
-// noLeaderPause is the time before a request is repeated that no leader has answered.
-const noLeaderPause = 100 * time.Millisecond
-
 var lateAnswer = codec.Answer{Status: codec.CallUnavailable, Reason: "no answer from consensus in time"}
 
 // leaderCalls sends this node's requests to the leader. A leader that was replaced may be paused or cut off, so the calls to

@@ -7,6 +7,7 @@ import (
 
 	"github.com/logmesh/logmesh/actors/internal/actor"
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/clientsession"
 )
 
 const readTimeout = 10 * time.Second
@@ -73,7 +74,7 @@ func (s *strongReads) confirm(deadline time.Time, done func(codec.Index, error))
 				done(a.Index, nil)
 				return
 			}
-			s.sched.AfterFunc(noLeaderPause, func() { s.confirm(deadline, done) })
+			s.sched.AfterFunc(clientsession.NoLeaderPause, func() { s.confirm(deadline, done) })
 		})
 	}
 }

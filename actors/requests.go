@@ -139,7 +139,7 @@ func (g *Group) Change(ctx context.Context, m codec.Message) (config codec.Confi
 		case a.Status != codec.CallNotLeader:
 			pending = a.Reason
 		}
-		g.pause(ctx, noLeaderPause)
+		g.pause(ctx, clientsession.NoLeaderPause)
 	}
 }
 

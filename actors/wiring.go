@@ -19,8 +19,8 @@ import (
 	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
-// spawn starts the actors, and introduces them to each other. Nothing happens among them until the Raft actor runs, so that
-// one comes last.
+// spawn starts the actors, and introduces them to each other. The Raft actor starts last, because it sends the first
+// messages to the others.
 func (g *Group) spawn() {
 	cfg := &g.cfg
 	g.system = actor.NewSystem(g.logOf("actors"), cfg.Scheduler)

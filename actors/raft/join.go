@@ -102,7 +102,7 @@ func (j *joiner) heardLeader(now time.Time) bool { return now.Sub(j.answeredAt) 
 
 // votersStated looks at the configuration that a peer has stated to a new node.
 func (j *joiner) votersStated(config codec.Configuration) {
-	if membership.Hidden(config) && j.refusal == "" {
+	if membership.Redacted(config) && j.refusal == "" {
 		j.refusal = membership.NotInvited(j.Self)
 	}
 }

@@ -22,11 +22,13 @@ import (
 // RepeatAfter is the time without an outcome after which a command is proposed again.
 const RepeatAfter = 2 * time.Second
 
+// NoLeaderPause is the time before a request is repeated that no leader has answered.
+const NoLeaderPause = 100 * time.Millisecond
+
 const (
 	sessionWindow = 1024    // limit of a session's commands without an answer
 	sessionBytes  = 8 << 20 // limit of their sizes, but for a single one
 	pollEvery     = 50 * time.Millisecond
-	noLeaderPause = 100 * time.Millisecond
 	fullRetry     = 250 * time.Millisecond // after which a command that found no room is proposed again
 	fullTimeout   = 3 * time.Second        // how long a command waits for a leader with room
 )
@@ -175,7 +177,7 @@ func (c *Client) turn() {
 		if c.proposed(p, answer, err) {
 			c.turn()
 		} else {
-			c.cfg.Sched.AfterFunc(noLeaderPause, c.turn)
+			c.cfg.Sched.AfterFunc(NoLeaderPause, c.turn)
 		}
 	})
 }

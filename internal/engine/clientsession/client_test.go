@@ -310,7 +310,7 @@ func TestClientSessionExpires(t *testing.T) {
 			}
 		})
 		waits := l.begin(t, "waits")
-		time.Sleep(noLeaderPause + noLeaderPause/2) // between two tries
+		time.Sleep(NoLeaderPause + NoLeaderPause/2) // between two tries
 		l.with(func(l *fakeLeader) {
 			var copies [][]byte
 			for _, c := range l.calls[2] {
@@ -410,7 +410,7 @@ func TestClientAbandon(t *testing.T) {
 			}
 		})
 		call = l.begin(t, "never accepted")[0]
-		time.Sleep(noLeaderPause + noLeaderPause/2)
+		time.Sleep(NoLeaderPause + NoLeaderPause/2)
 		require.False(t, l.client.Abandon(call))
 
 		for name, answer := range map[string]codec.Answer{
@@ -428,7 +428,7 @@ func TestClientAbandon(t *testing.T) {
 				}
 			})
 			call = l.begin(t, name)[0]
-			time.Sleep(noLeaderPause + noLeaderPause/2)
+			time.Sleep(NoLeaderPause + NoLeaderPause/2)
 			require.True(t, l.client.Abandon(call), name)
 		}
 	})
@@ -572,7 +572,7 @@ func TestClientCloseSaysWhatMayHappen(t *testing.T) {
 		time.Sleep(pollEvery)
 		l.with(func(*fakeLeader) { status = codec.CallNotLeader })
 		never := l.begin(t, "never taken")[0]
-		time.Sleep(noLeaderPause + noLeaderPause/2)
+		time.Sleep(NoLeaderPause + NoLeaderPause/2)
 		l.client.Close()
 		for call, maybe := range map[*Call]bool{taken: true, never: false} {
 			o := <-call.done

@@ -119,6 +119,3 @@ func (d *Driver) Close(a codec.Answer) {
 		d.answerRead(token, a)
 	}
 }
-
-// Waiting returns the number of calls without an answer.
-func (d *Driver) Waiting() int { return len(d.reads) }

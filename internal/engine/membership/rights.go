@@ -90,8 +90,8 @@ func (v *Invitees) Visible(now time.Time, rights codec.Configuration, peer codec
 	return config
 }
 
-// Hidden reports whether a configuration from a peer is what Visible shows to a stranger.
-func Hidden(config codec.Configuration) bool {
+// Redacted reports whether a configuration from a peer is what Visible shows to a stranger.
+func Redacted(config codec.Configuration) bool {
 	return config.Restricted && !slices.ContainsFunc(config.Members, func(m codec.Member) bool { return len(m.Addrs) > 0 })
 }
 

@@ -40,7 +40,7 @@ type Facts struct {
 	Version func(codec.PeerID) uint64 // of the protocol on the bond with a peer; 0: there is no bond
 }
 
-// Raft has the questions that the rules ask a *consensus.Core. None of them changes it.
+// Raft has the questions that the rules ask a *consensus.Core. These methods do not change the core.
 type Raft interface {
 	LeaderPeer() codec.PeerID
 	Absent(ephemeral func(codec.RaftID) bool) (absent codec.Member, why string, ok bool)
