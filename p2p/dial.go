@@ -61,8 +61,9 @@ func (n *Net) connect(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) erro
 		}
 		routes := n.routesTo(p, addrs)
 		// Without NAT a relay helps only if the peer runs, and the addresses that it announces do not lead to it. A node
-		// that hears no gossip cannot tell.
-		if n.relays.hidden() || (announced || n.nodes.empty()) && (directErr != nil || time.Now().After(guessAt)) {
+		// that hears no gossip cannot tell that of a member. The request of a newcomer may only have overtaken its announcement.
+		mayRun := announced || n.nodes.empty() && n.isKnown(p)
+		if n.relays.hidden() || mayRun && (directErr != nil || time.Now().After(guessAt)) {
 			routes, guessAt = n.guessRoutes(p, routes), time.Now().Add(dialTimeout)
 		}
 		if len(routes) > 0 && ctx.Err() == nil && !n.connected(p) {
