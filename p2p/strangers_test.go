@@ -56,11 +56,17 @@ func TestNewAuthorsAreBounded(t *testing.T) {
 	require.Less(t, taken, 2*authorsAtOnce)
 	require.Equal(t, 100, i.say(a.net, b.net.id, 100), "through a member")
 
-	later := time.Now().Add(time.Hour)
-	a.net.announcer.forget(later)
-	for _, kept := range []int{len(a.net.announcer.sequences.last), len(a.net.announcer.rates.of), len(a.net.announcer.relays.of)} {
-		require.Zero(t, kept)
-	}
+	x := a.net.announcer
+	require.Eventually(t, func() bool { // b may announce itself at any time
+		x.forget(time.Now().Add(time.Hour))
+		x.sequences.mu.Lock()
+		defer x.sequences.mu.Unlock()
+		x.rates.mu.Lock()
+		defer x.rates.mu.Unlock()
+		x.relays.mu.Lock()
+		defer x.relays.mu.Unlock()
+		return len(x.sequences.last)+len(x.rates.of)+len(x.relays.of) == 0
+	}, patience, tick)
 }
 
 // However many peers are made up, hardly any of their addresses are dialled.
