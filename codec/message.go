@@ -45,7 +45,10 @@ type (
 // LatestVersion returns the newest version of the protocol that this program speaks.
 // Two peers use the lower of their versions. A changed message needs a new version, and is
 // sent only to peers that speak it: FORMATS.md has the rules and the versions.
-func LatestVersion() uint64 { return ClockVersion }
+func LatestVersion() uint64 { return LinkVersion }
+
+// LinkVersion is the version that has the messages for far and slow links. FORMATS.md lists them.
+const LinkVersion = 7
 
 // ClockVersion is the version from which on voters tell each other their wall clocks.
 const ClockVersion = 6

@@ -34,6 +34,8 @@ type Network interface {
 	HearsLog() bool
 	// Version returns the version of the protocol that a bonded peer speaks, or 0.
 	Version(codec.PeerID) uint64
+	// RoundTrip returns the smoothed round trip to a peer, or 0 if it is unknown. It falls at once and rises slowly.
+	RoundTrip(codec.PeerID) time.Duration
 }
 
 // ConfiguredPeer is a node in the list of addresses with which all nodes of a new group are started.

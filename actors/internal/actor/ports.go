@@ -25,6 +25,7 @@ type Port interface {
 	Configured() []ConfiguredPeer
 	HearsLog() bool
 	Version(codec.PeerID) uint64
+	RoundTrip(codec.PeerID) time.Duration
 
 	Reply(to codec.PeerID, m codec.AvailabilityReply, timeout time.Duration, done func(error))
 	// Call sends a request. cancel ends the wait for its answer.

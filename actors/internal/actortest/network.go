@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/logmesh/logmesh/actors/internal/actor"
 	"github.com/logmesh/logmesh/actors/internal/stream"
@@ -90,6 +91,9 @@ func (n *Network) HearsLog() bool { return false }
 
 // Version implements actor.Network.
 func (n *Network) Version(codec.PeerID) uint64 { return codec.LatestVersion() }
+
+// RoundTrip implements actor.Network.
+func (n *Network) RoundTrip(codec.PeerID) time.Duration { return 0 }
 
 // Know implements actor.Network.
 func (n *Network) Know(members []codec.Member) {

@@ -60,6 +60,14 @@ func (p *process) Version(peer codec.PeerID) uint64 {
 	return 0
 }
 
+// RoundTrip returns the shortest round trip to a connected member.
+func (p *process) RoundTrip(peer codec.PeerID) time.Duration {
+	if !p.bonds[peer] {
+		return 0
+	}
+	return 2 * p.m.w.net.weather.delayMin
+}
+
 // Know does nothing: the network connects all members by itself.
 func (p *process) Know([]codec.Member) {}
 
