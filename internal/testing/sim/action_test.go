@@ -34,11 +34,13 @@ const (
 	doRight                       // an operator changes the right of A
 	doBackup                      // an operator makes a backup of the restricted group at A
 	doClock                       // A's wall clock is ahead by Delay, or behind
+	doLink                        // A has another Link
 )
 
 var actionNames = [...]string{
 	"start", "fill", "crash", "crash all", "pause", "cut", "partition", "bridge", "weather", "break disk", "slow disk",
 	"slow provider", "lying provider", "forging provider", "wipe", "leave", "hand over", "restrict", "expel", "set right", "backup", "wrong clock",
+	"other link",
 }
 
 // Action is something that is done to the members.
@@ -56,6 +58,7 @@ type Action struct {
 	Double float64
 	Delay  time.Duration
 	Rate   int64
+	Link   Link
 }
 
 // String formats the action as a line of a trace.
@@ -82,6 +85,8 @@ func (a Action) String() string {
 		s += fmt.Sprintf(", by %v", a.Delay)
 	case doSlowServe:
 		s += fmt.Sprintf(", %d bytes/s", a.Rate)
+	case doLink:
+		s += fmt.Sprintf(", %v", a.Link)
 	}
 	return s + " for " + seconds(a.For)
 }
@@ -169,6 +174,9 @@ func (w *World) act(a Action) {
 	case doClock:
 		w.moveClock(m, a.Delay)
 		later(func() { m.wallAhead = 0 })
+	case doLink:
+		w.net.uplinks[a.A].Link = a.Link
+		later(func() { w.net.uplinks[a.A].Link = w.scenario.linkOf(a.A) })
 	}
 }
 

@@ -24,6 +24,11 @@
 //	bonds      connections while both members run and no direction is cut. They end a few
 //	           seconds after a cut, unless it is a quiet one
 //
+// In a quarter of the seeds each member has a Link: a distance, and an uplink with a rate and a
+// queue. Datagrams, calls and streams share the uplink by their sizes, and an action changes
+// a link for a while. The rates are low, so that small messages fill the queues.
+// TestGivenLinks shows a scenario with links that are set by hand.
+//
 // A crash keeps some of the writes that were not synced, oldest first. It comes at once,
 // or at a stage of the member's work: before or after a write, a message, or a batch for
 // the machine.
@@ -53,8 +58,8 @@
 //   - no row expires early, whatever the wall clocks show, also across restarts;
 //   - no honest message is refused, and no member stops without a reason.
 //
-// At the end all faults are repaired. Within the time calm every member must have every
-// entry, with no work left, and serve writes and reads. The World then compares the history
+// At the end all faults are repaired, but far and slow links stay. Within the time calm every
+// member must have every entry, with no work left, and serve writes and reads. The World then compares the history
 // of the users with the log. Acknowledged commands are there once. Commands that were
 // reported as failed are not there. Each read fits its index. Porcupine checks that the history is
 // linearizable.

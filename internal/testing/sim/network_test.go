@@ -10,7 +10,11 @@ const (
 	redialMax = 1500 * time.Millisecond
 	noticeMin = time.Second // minimum time from a cut until both sides close the connection
 	noticeMax = 6 * time.Second
+	pingEvery = time.Second
 )
+
+// handshakes is the number of round trips that a new connection takes.
+const handshakes = 4
 
 // weather describes how the network treats datagrams.
 type weather struct {
@@ -23,8 +27,9 @@ var fair = weather{delayMin: 500 * time.Microsecond, delayMax: 3 * time.Millisec
 // link is one direction between two members. It has its own random source, so that its
 // events depend little on other links.
 type link struct {
-	dice *rand.Rand
-	cuts int // number of actions that cut it now; messages are then lost
+	dice      *rand.Rand
+	cuts      int // number of actions that cut it now; messages are then lost
+	datagrams flow
 }
 
 // pair is the bond of two members: an authenticated connection.
@@ -35,12 +40,14 @@ type pair struct {
 	planned bool
 	quiet   int // number of actions that cut it without being noticed
 	streams []*stream
+	queued  time.Duration // the smoothed time that a ping and its answer wait in queues
 }
 
 // network has all links and bonds.
 type network struct {
 	w       *World
 	weather weather
+	uplinks []uplink // by member
 	links   [][]link
 	pairs   [][]*pair
 }
@@ -48,6 +55,7 @@ type network struct {
 func newNetwork(w *World, n int) *network {
 	net := &network{w: w, weather: fair, links: make([][]link, n), pairs: make([][]*pair, n)}
 	for a := range n {
+		net.uplinks = append(net.uplinks, uplink{Link: w.scenario.linkOf(a), w: w})
 		net.links[a], net.pairs[a] = make([]link, n), make([]*pair, n)
 		for b := range n {
 			net.links[a][b].dice = rand.New(rand.NewPCG(w.scenario.Seed, uint64(1000+a*n+b)))
@@ -66,6 +74,7 @@ func (n *network) pair(a, b *member) *pair {
 	if p == nil {
 		p = &pair{a: a, b: b}
 		n.pairs[a.number][b.number] = p
+		n.ping(p)
 	}
 	return p
 }
@@ -79,30 +88,46 @@ func (p *pair) other(m *member) *member {
 
 func (n *network) cut(from, to *member) bool { return n.link(from, to).cuts > 0 }
 
-// delay returns a random delay for a message.
-func (n *network) delay(l *link) time.Duration {
-	w := &n.weather
-	return w.delayMin + time.Duration(l.dice.Int64N(int64(w.delayMax-w.delayMin)+1))
+// distance returns the time that a message travels between two members.
+func (n *network) distance(a, b *member) time.Duration {
+	return n.uplinks[a.number].Distance + n.uplinks[b.number].Distance
 }
 
-// datagram runs arrive at the receiver: once, twice, or never.
-func (n *network) datagram(from, to *member, arrive func(*process)) {
+// delay returns a random delay for a message that has left its uplink.
+func (n *network) delay(from, to *member) time.Duration {
+	return n.distance(from, to) + spread(n.link(from, to).dice, n.weather.delayMin, n.weather.delayMax)
+}
+
+// ping measures the queues between two members, now and then each second. The result falls at once and rises slowly.
+func (n *network) ping(p *pair) {
+	sample := n.uplinks[p.a.number].backlog() + n.uplinks[p.b.number].backlog()
+	p.queued = min(sample, p.queued+(sample-p.queued)/8)
+	n.w.time.after(pingEvery, func() { n.ping(p) })
+}
+
+// datagram runs arrive at the receiver of size bytes: once, twice, or never.
+func (n *network) datagram(from, to *member, size int, arrive func(*process)) {
 	l := n.link(from, to)
 	switch {
-	case l.dice.Float64() < n.weather.loss:
+	case l.dice.Float64() < n.weather.loss || l.datagrams.bytes > sendBuffer:
 		return
 	case l.dice.Float64() < n.weather.double:
-		n.carry(from, to, arrive)
+		n.carry(&l.datagrams, from, to, size, arrive)
 	}
-	n.carry(from, to, arrive)
+	n.carry(&l.datagrams, from, to, size, arrive)
 }
 
-// carry runs arrive at the receiver, unless the link is cut.
-func (n *network) carry(from, to *member, arrive func(*process)) {
-	if l := n.link(from, to); l.cuts == 0 && to.life != nil {
-		p := to.life
-		n.w.time.after(n.delay(l), func() { p.deliver(func() { arrive(p) }) })
+// carry sends size bytes in a flow, and runs arrive at the receiver, unless the link is cut.
+func (n *network) carry(f *flow, from, to *member, size int, arrive func(*process)) {
+	p := to.life
+	if p == nil {
+		return
 	}
+	n.uplinks[from.number].send(f, size, func(wait time.Duration) {
+		if !n.cut(from, to) {
+			n.w.time.after(wait+n.delay(from, to), func() { p.deliver(func() { arrive(p) }) })
+		}
+	})
 }
 
 // wish reports whether the two members could be connected.
@@ -120,7 +145,7 @@ func (n *network) review(a, b *member) {
 	}
 	p.planned = true
 	l := n.link(p.a, p.b)
-	d := spread(l.dice, redialMin, redialMax)
+	d := spread(l.dice, redialMin, redialMax) + handshakes*2*n.distance(a, b)
 	if p.up {
 		d = spread(l.dice, noticeMin, noticeMax)
 		if a.life == nil || b.life == nil {
@@ -170,8 +195,11 @@ func (p *pair) set(up bool) {
 }
 
 // sever ends the bonds of a member that stopped: its streams at once, the others a
-// little later.
+// little later. Its data that is not yet in the queue is lost.
 func (n *network) sever(m *member) {
+	for _, f := range n.uplinks[m.number].turns {
+		f.drop()
+	}
 	for _, other := range n.w.members {
 		if other == m {
 			continue

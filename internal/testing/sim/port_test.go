@@ -60,12 +60,13 @@ func (p *process) Version(peer codec.PeerID) uint64 {
 	return 0
 }
 
-// RoundTrip returns the shortest round trip to a connected member.
+// RoundTrip returns the round trip to a connected member: the distance, and the queues as pings have met them.
 func (p *process) RoundTrip(peer codec.PeerID) time.Duration {
 	if !p.bonds[peer] {
 		return 0
 	}
-	return 2 * p.m.w.net.weather.delayMin
+	n, other := p.m.w.net, p.m.w.byPeer[peer]
+	return 2*(n.weather.delayMin+n.distance(p.m, other)) + n.pair(p.m, other).queued
 }
 
 // Know does nothing: the network connects all members by itself.
@@ -76,7 +77,7 @@ func (p *process) Broadcast(q codec.AvailabilityRequest) error {
 	data := p.m.w.encode(&q)
 	for _, to := range p.m.w.members {
 		if p.bonds[to.peer] {
-			p.m.w.net.datagram(p.m, to, func(other *process) {
+			p.m.w.net.datagram(p.m, to, len(data), func(other *process) {
 				var q codec.AvailabilityRequest
 				p.m.w.decode(data, &q)
 				if other.bonds[p.m.peer] {
@@ -92,7 +93,7 @@ func (p *process) Broadcast(q codec.AvailabilityRequest) error {
 func (p *process) Reply(to codec.PeerID, r codec.AvailabilityReply, _ time.Duration, done func(error)) {
 	p.gives(p.m.w.byPeer[to], "an offer")
 	data := p.m.w.encode(p.falsify(&r))
-	p.m.w.net.datagram(p.m, p.m.w.byPeer[to], func(other *process) {
+	p.m.w.net.datagram(p.m, p.m.w.byPeer[to], len(data), func(other *process) {
 		var r codec.AvailabilityReply
 		p.m.w.decode(data, &r)
 		other.group.Handler().AvailabilityReplied(p.m.peer, r)
@@ -112,12 +113,12 @@ func (p *process) SendRaft(to codec.PeerID, from, id codec.RaftID, m codec.Messa
 	}
 	p.gives(w.byPeer[to], "a frame of a Raft stream")
 	open, data := codec.RaftOpen{From: from, To: id}, w.encode(m)
-	w.net.datagram(p.m, w.byPeer[to], func(other *process) {
+	w.net.datagram(p.m, w.byPeer[to], len(data), func(other *process) {
 		other.heard[p.m] = w.time.now
 		in := fresh(m)
 		w.decode(data, in)
 		for _, answer := range other.group.Handler().TakeRaft(p.m.peer, open, in, func() {}) {
-			w.net.datagram(other.m, p.m, func(now *process) {
+			w.net.datagram(other.m, p.m, 0, func(now *process) {
 				if now == p {
 					p.group.Handler().RaftAnswered(to, answer)
 				}
@@ -131,9 +132,12 @@ func (p *process) SendRaft(to codec.PeerID, from, id codec.RaftID, m codec.Messa
 // without a bond, if the connection breaks, or after timeout.
 func (p *process) Call(peer codec.PeerID, q codec.Message, timeout time.Duration, done func(codec.Answer, error)) (cancel func()) {
 	w, to, over := p.m.w, p.m.w.byPeer[peer], false
+	var there, back flow
 	end := func(a codec.Answer, err error) {
 		if !over {
 			over = true
+			there.drop()
+			back.drop()
 			p.calls--
 			done(a, err)
 		}
@@ -149,7 +153,7 @@ func (p *process) Call(peer codec.PeerID, q codec.Message, timeout time.Duration
 	if _, ok := q.(*codec.Members); ok {
 		w.reached["voters asked"]++
 	}
-	w.net.carry(p.m, to, func(other *process) {
+	w.net.carry(&there, p.m, to, len(data), func(other *process) {
 		q := fresh(q)
 		w.decode(data, q)
 		_, write := q.(*codec.Propose)
@@ -159,7 +163,7 @@ func (p *process) Call(peer codec.PeerID, q codec.Message, timeout time.Duration
 				w.violate("a removed node writes", "member %d, through member %d", p.m.number, to.number)
 			}
 			data := w.encode(&a)
-			w.net.carry(to, p.m, func(now *process) {
+			w.net.carry(&back, to, p.m, len(data), func(now *process) {
 				if now == p {
 					var a codec.Answer
 					w.decode(data, &a)

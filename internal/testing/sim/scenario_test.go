@@ -29,7 +29,8 @@ type Scenario struct {
 	Prepare     int64       // see actors.Config
 	Heartbeat   int         // number of ticks
 	ReplaceDead time.Duration
-	LinkRate    float64       // rate of streams, in bytes per second
+	LinkRate    float64       // rate of each stream, in bytes per second
+	Links       []Link        // by member; a member beyond its end is in a local network
 	Length      time.Duration // time after which there are no more actions
 	Actions     []Action
 	Users       [][]op
@@ -106,6 +107,7 @@ func Draw(seed uint64) Scenario {
 	d.users(&s)
 	d.rights(&s)
 	d.clocks(&s)
+	d.links(&s)
 	slices.SortStableFunc(s.Actions, func(a, b Action) int { return cmp.Compare(a.At, b.At) })
 	return s
 }

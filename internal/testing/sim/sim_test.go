@@ -147,6 +147,7 @@ var rare = []string{
 	"voters asked", "slow provider", "slow disk", "strong read", "read after",
 	"prune", "state from others", "rebase", "founding by a list", "replacement", "return after a removal", "restricted", "expelled", "right changed",
 	"crash all", "revoked", "write of a reader", "range deletion rejected", "expelled node refused", "recovery", "restoration",
+	"other link", "full queue",
 }
 
 // TestSimRepeats: a seed gives the same run again.

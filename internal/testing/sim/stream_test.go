@@ -29,7 +29,8 @@ type end struct {
 	deliver func(actors.Frame)
 	ended   func(error)
 
-	free time.Duration // when all queued data has been sent
+	flow flow
+	free time.Duration // when all queued data has been sent, at the rate of a stream
 	last time.Duration // when the last data from the other end arrives here
 	held []func()      // data that arrived before Start or during a cut
 }
@@ -51,7 +52,7 @@ func (n *network) open(from *process, to *member) *stream {
 		if !accept.p.group.Handler().Serve(from.m.peer, accept) {
 			s.reset()
 		}
-	})
+	}, nil)
 	return s
 }
 
@@ -98,21 +99,24 @@ func (e *end) send(kind codec.FrameType, body []byte, written func()) error {
 			return
 		}
 		to.deliver(actors.Frame{Kind: kind, Body: body, Done: func() {}})
-	})
-	if written != nil {
-		e.p.after(e.free-e.s.w.time.now, written)
-	}
+	}, written)
 	return nil
 }
 
-// carry runs arrive at the other end when size bytes have arrived there.
-func (e *end) carry(size int, arrive func()) {
+// carry runs written, which may be nil, when size bytes are in the uplink's queue. It runs arrive at the other end when they are there.
+func (e *end) carry(size int, arrive, written func()) {
 	w, to := e.s.w, e.other
 	e.free = max(e.free, w.time.now) + time.Duration(float64(size)/w.scenario.LinkRate*float64(time.Second))
-	to.last = max(to.last, e.free+w.net.delay(w.net.link(e.p.m, to.p.m)))
-	w.time.after(to.last-w.time.now, func() {
-		to.held = append(to.held, arrive)
-		to.p.deliver(to.flush)
+	free := e.free
+	w.net.uplinks[e.p.m.number].send(&e.flow, size, func(wait time.Duration) {
+		to.last = max(to.last, max(free, w.time.now+wait)+w.net.delay(e.p.m, to.p.m))
+		w.time.after(to.last-w.time.now, func() {
+			to.held = append(to.held, arrive)
+			to.p.deliver(to.flush)
+		})
+		if written != nil {
+			e.p.after(free-w.time.now, written)
+		}
 	})
 }
 
@@ -135,6 +139,7 @@ func (s *stream) reset() {
 	}
 	s.dead = true
 	for _, e := range s.ends {
+		e.flow.drop()
 		if e.ended != nil {
 			e.p.after(0, func() { e.ended(errReset) })
 		}

@@ -117,6 +117,9 @@ func newWorld(s Scenario, f Faults) *World {
 }
 
 func (w *World) run() {
+	for i, l := range w.scenario.Links {
+		w.tell("member %d: %v", i, l)
+	}
 	if w.scenario.List == 0 {
 		w.found()
 	}
@@ -219,6 +222,7 @@ func (w *World) heal() {
 	for _, m := range w.members {
 		m.slowSync, m.lies, m.forgery, m.crashAt = 0, false, 0, nowhere
 		m.serve(0)
+		w.net.uplinks[m.number].Link = w.scenario.linkOf(m.number)
 		if m.broken {
 			m.broken, m.disk.Fault = m.life != nil && m.ledger.Failed() != nil, nil // a ledger that failed ends at its next write
 		}
