@@ -187,7 +187,7 @@ type behindProxy struct {
 
 // GateMaListener implements transport.Upgrader.
 func (b behindProxy) GateMaListener(l manet.Listener) transport.GatedMaListener {
-	return proxiedListener{l, b.limits}
+	return proxiedListener{tuningListener{l}, b.limits}
 }
 
 type proxiedListener struct {

@@ -24,7 +24,7 @@ func (w *websockets) dialSocket(ctx context.Context, family string, server *url.
 		return nil, err
 	}
 	if via == nil {
-		return new(net.Dialer).DialContext(ctx, family, server.Host)
+		return tunedDialer{}.DialContext(ctx, family, server.Host)
 	}
 	conn, err := w.tunnel(ctx, via, server.Host)
 	if err != nil {
@@ -38,14 +38,14 @@ func (w *websockets) dialSocket(ctx context.Context, family string, server *url.
 func (w *websockets) tunnel(ctx context.Context, via *url.URL, target string) (net.Conn, error) {
 	port, web := map[string]string{"http": "80", "https": "443"}[via.Scheme]
 	if !web {
-		dialer, err := proxy.FromURL(via, proxy.Direct)
+		dialer, err := proxy.FromURL(via, tunedDialer{})
 		socks, ok := dialer.(proxy.ContextDialer)
 		if err != nil || !ok {
 			return nil, errors.New("its address must begin with http://, https:// or socks5://")
 		}
 		return socks.DialContext(ctx, "tcp", target)
 	}
-	socket, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(via.Hostname(), cmp.Or(via.Port(), port)))
+	socket, err := tunedDialer{}.DialContext(ctx, "tcp", net.JoinHostPort(via.Hostname(), cmp.Or(via.Port(), port)))
 	if err != nil {
 		return nil, err
 	}

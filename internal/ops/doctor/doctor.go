@@ -14,6 +14,7 @@ import (
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/internal/engine/ledger"
 	"github.com/logmesh/logmesh/internal/engine/openfiles"
+	"github.com/logmesh/logmesh/internal/engine/socket"
 )
 
 // Subject is the examined node.
@@ -49,13 +50,14 @@ type Probes struct {
 	Sync  func(dir string) (time.Duration, error) // the median of some syncs of a page
 	Files func() (soft uint64, err error)         // open files of a process
 	Dial  func(ctx context.Context, network, addr string) error
+	BBR   func() (name string, err error) // see socket.CheckBBR
 
 	// OtherNetwork reports whether the process behind a Unix socket is known to be in another network namespace.
 	OtherNetwork func(ctx context.Context, socket string) bool
 }
 
 // Machine has the probes of this machine.
-var Machine = Probes{Free: ledger.DiskSpace, Sync: syncTime, Files: openfiles.Limit, Dial: dial, OtherNetwork: otherNetwork}
+var Machine = Probes{Free: ledger.DiskSpace, Sync: syncTime, Files: openfiles.Limit, Dial: dial, BBR: socket.CheckBBR, OtherNetwork: otherNetwork}
 
 // Examine runs all checks that are possible for the subject, from the machine to the
 // group. It takes a few seconds, or until ctx ends.

@@ -43,6 +43,7 @@ var layers = []layer{
 	{"internal/ops/kv", []string{"codec", "collections", "machine", "internal/engine/state", "internal/engine/value"}},
 	{"internal/ops/tables", []string{"codec", "internal/engine/state", "internal/engine/value", "machine"}},
 	{"internal/engine/openfiles", nil},
+	{"internal/engine/socket", nil},
 	{"internal/engine/ledger", []string{"codec", "internal/engine/database", "internal/engine/memory", "internal/engine/openfiles"}},
 	{"internal/engine/ledger/ledgertest", []string{"internal/engine/database"}},
 	{"internal/engine/consensus", []string{"codec"}},
@@ -64,7 +65,10 @@ var layers = []layer{
 	{"actors/raft/saver", actorMay()},
 	{"actors/raft", actorMay("actors/coordinator", "actors/provider", "actors/raft/saver", "actors/replay", "internal/engine/membership")},
 	{"actors", actorMay("actors/...", "internal/engine/membership")},
-	{"p2p", []string{"internal/engine/version", "codec", "status", "mesh", "internal/engine/errno", "internal/engine/openfiles", "internal/engine/pipe", "internal/engine/text"}},
+	{"p2p", []string{
+		"internal/engine/version", "codec", "status", "mesh", "internal/engine/errno", "internal/engine/openfiles", "internal/engine/pipe",
+		"internal/engine/socket", "internal/engine/text",
+	}},
 	{"p2p/p2ptest", []string{"codec", "p2p"}},
 	{"p2p/p2ptest/plain", []string{"codec", "p2p/p2ptest"}},
 	{"dht", []string{"p2p"}},
@@ -91,7 +95,7 @@ var layers = []layer{
 	{"internal/ops/web", []string{"docs", "codec", ".", "internal/ops/api"}}, // its tests make pictures; the page is files alone
 	{"internal/ops/support", nil},
 	{"internal/ops/doctor", []string{
-		"codec", "status", "internal/engine/datadir", "internal/engine/groupdir", "internal/engine/openfiles",
+		"codec", "status", "internal/engine/datadir", "internal/engine/groupdir", "internal/engine/openfiles", "internal/engine/socket",
 		"internal/engine/ledger", "internal/ops/addrs", "internal/ops/alerts", "internal/ops/shell", "p2p", ".",
 	}},
 	{"internal/testing/sim", []string{

@@ -1,0 +1,45 @@
+package socket
+
+import (
+	"errors"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+func tune(fd uintptr) {
+	_ = preferBBR(int(fd)) // CheckBBR tells the reason
+}
+
+// preferBBR replaces the usual congestion controls, which take each lost packet for a full link. Any other one is a choice of
+// the machine's operator, and stays.
+func preferBBR(fd int) error {
+	name, err := congestionControl(fd)
+	if err != nil || name != "cubic" && name != "reno" {
+		return err
+	}
+	return unix.SetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION, "bbr")
+}
+
+func congestionControl(fd int) (string, error) {
+	name, err := unix.GetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION)
+	return strings.TrimRight(name, "\x00"), err
+}
+
+// CheckBBR returns the congestion control that Tune gives the connections of this process, and why it cannot be BBR. The error
+// is errors.ErrUnsupported on systems other than Linux. CheckBBR sends nothing.
+func CheckBBR() (name string, err error) {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return "", err
+	}
+	defer unix.Close(fd) //nolint:errcheck // nothing was written
+	switch err = preferBBR(fd); {
+	case errors.Is(err, unix.ENOENT):
+		err = errors.New("the kernel has no BBR, or its module is not loaded")
+	case errors.Is(err, unix.EPERM):
+		err = errors.New("the kernel does not allow this user BBR")
+	}
+	name, _ = congestionControl(fd) // preferBBR has returned its error
+	return name, err
+}

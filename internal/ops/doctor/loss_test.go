@@ -1,0 +1,40 @@
+package doctor
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestPacketLoss(t *testing.T) {
+	refused := errors.New("the kernel does not allow this user BBR")
+	for _, c := range []struct {
+		name      string
+		err       error
+		trip      time.Duration
+		transport string
+		punched   bool
+		want      string
+	}{
+		{"bbr", nil, time.Second, "tcp", false, "^ok TCP uses bbr\n$"},
+		{"cubic", refused, time.Millisecond, "tcp", false, "^ok TCP uses cubic: the kernel does not allow this user BBR; .*\n$"},
+		{"cubic", refused, time.Second, "tcp", false, "^warning TCP uses cubic: .* BBR; .*aaaaaa.*tcp_allowed_congestion_control.*\n$"},
+		{"bbr", nil, time.Second, "quic-v1", false, "^warning .*QUIC.*aaaaaa.*listen on TCP.*\nok TCP uses bbr\n$"},
+		{"bbr", nil, time.Second, "quic-v1", true, "^ok TCP uses bbr\n$"},
+		{"", errors.ErrUnsupported, time.Second, "tcp", false, "^$"},
+	} {
+		s, n := healthy(t)
+		s.Probes.BBR = func() (string, error) { return c.name, c.err }
+		n.peers[0].RTT, n.peers[0].Transport, n.peers[0].Punched = c.trip, c.transport, c.punched
+		got := ""
+		for _, f := range Examine(t.Context(), s) {
+			if f.Check == "packet loss" {
+				got += fmt.Sprintf("%s %s%s\n", f.Level, f.Text, f.Mend)
+			}
+		}
+		require.Regexp(t, c.want, got)
+	}
+}
