@@ -13,6 +13,7 @@ import (
 	"github.com/logmesh/logmesh/actors/raft"
 	"github.com/logmesh/logmesh/actors/replay"
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/clientsession"
 	"github.com/logmesh/logmesh/internal/engine/membership"
 )
 
@@ -33,6 +34,7 @@ type Handler struct {
 	frames chan struct{}
 	offers chan struct{}
 	calls  chan struct{}
+	order  *clientsession.Sequencer
 
 	mu        sync.Mutex
 	bootstrap map[codec.PeerID]bool // bootstrap peers that were ever bonded
@@ -41,7 +43,7 @@ type Handler struct {
 func newHandler(g *Group) *Handler {
 	return &Handler{
 		g: g, frames: make(chan struct{}, maxFrames), offers: make(chan struct{}, maxOffers), calls: make(chan struct{}, MaxCalls),
-		bootstrap: map[codec.PeerID]bool{},
+		order: clientsession.NewSequencer(g.cfg.Scheduler), bootstrap: map[codec.PeerID]bool{},
 	}
 }
 
@@ -191,7 +193,14 @@ func (h *Handler) Duplicate(err error) { h.g.send(&h.g.raft.Address, raft.Duplic
 
 // Called answers a peer's request.
 func (h *Handler) Called(ctx context.Context, from codec.PeerID, m codec.Message) codec.Answer {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	timeout := callTimeout
+	switch m.(type) { // the callers of these wait as long as this node is alive
+	case *codec.Propose:
+		timeout = clientsession.AcceptTimeout
+	case *codec.ReadIndex:
+		timeout = readTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	a, err := await(ctx, h.g, func(done func(codec.Answer)) { h.Ask(from, m, done) })
 	switch {
@@ -214,6 +223,15 @@ func (h *Handler) Ask(from codec.PeerID, m codec.Message, reply func(codec.Answe
 		reply(a)
 		return
 	}
+	if q, ok := m.(*codec.Propose); ok && h.g.denied(from, codec.TypePropose) == nil {
+		h.order.Take(from, q, func(reply func(codec.Answer)) { h.call(from, m, reply) }, reply)
+		return
+	}
+	h.call(from, m, reply)
+}
+
+// call sends a request to the Raft actor, unless too many wait there.
+func (h *Handler) call(from codec.PeerID, m codec.Message, reply func(codec.Answer)) {
 	select {
 	case h.calls <- struct{}{}:
 	default:

@@ -9,6 +9,14 @@ import (
 	"github.com/logmesh/logmesh/actors/internal/actor"
 	"github.com/logmesh/logmesh/actors/raft"
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/clientsession"
+)
+
+const (
+	// farTrip is the round trip from which on requests overlap. Below it, larger batches gain more than the wait costs.
+	farTrip = 4 * time.Millisecond
+	// groupOverlap limits the overlapping requests of one kind of all members together. The leader serves 1,024 calls at a time.
+	groupOverlap = 256
 )
 
 var lateAnswer = codec.Answer{Status: codec.CallUnavailable, Reason: "no answer from consensus in time"}
@@ -77,4 +85,27 @@ func (l *leaderCalls) askRemote(m codec.Message, timeout time.Duration, done fun
 		done(a, err)
 	})
 	return true
+}
+
+// proposalOverlap returns how many proposals may be in flight. A leader with an older program would not keep their order.
+func (l *leaderCalls) proposalOverlap() int {
+	v := l.view()
+	if v == nil || v.Lead || l.network.Version(v.Leader) < codec.LinkVersion || l.network.RoundTrip(v.Leader) < farTrip {
+		return 1
+	}
+	return overlapIn(v.Members)
+}
+
+// readOverlap returns how many ReadIndexes may be in flight. They wait for the leader's round trip to the other voters too.
+func (l *leaderCalls) readOverlap() int {
+	far := func(m codec.Member) bool { return m.Role == codec.RoleVoter && l.network.RoundTrip(m.Peer) >= farTrip }
+	if v := l.view(); v != nil && slices.ContainsFunc(v.Members.Members, far) {
+		return overlapIn(v.Members)
+	}
+	return 1
+}
+
+// overlapIn returns a member's share of groupOverlap.
+func overlapIn(c codec.Configuration) int {
+	return min(max(groupOverlap/max(len(c.Members), 1), 1), clientsession.MaxOverlap)
 }

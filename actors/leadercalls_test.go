@@ -39,7 +39,7 @@ func TestSilentLeaderIsNotWaitedFor(t *testing.T) {
 		})
 		ask := func() (answer codec.Answer, err error) {
 			done := make(chan struct{})
-			l.ask(&codec.Propose{}, proposeTimeout, func(a codec.Answer, e error) { answer, err = a, e; close(done) })
+			l.ask(&codec.Propose{}, time.Minute, func(a codec.Answer, e error) { answer, err = a, e; close(done) })
 			<-done
 			return answer, err
 		}

@@ -13,16 +13,17 @@ import (
 const readTimeout = 10 * time.Second
 
 // strongReads lets strong reads share a ReadIndex. A read that arrives while one is
-// running waits for the next, because the running one may have started before it.
+// running waits for the next, because the running one may have started before it. Far from the voters, the rounds overlap.
 type strongReads struct {
 	sched  actor.Scheduler
 	ended  context.Context                                                            // with the group
 	ask    func(codec.Message, time.Duration, func(codec.Answer, error)) (known bool) // leaderCalls.ask
 	counts actor.Counter[ReadCounts]
 
-	mu      sync.Mutex
-	running bool
-	next    []func(codec.Index, error)
+	mu       sync.Mutex
+	pace     clientsession.Pace
+	starting bool // a round will start
+	next     []func(codec.Index, error)
 }
 
 // join adds a read to the next round.
@@ -30,23 +31,34 @@ func (s *strongReads) join(done func(codec.Index, error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.next = append(s.next, done)
-	if !s.running {
-		s.running = true
+	s.schedule()
+}
+
+// schedule starts a round for the waiting reads as soon as one may begin. s.mu is held.
+func (s *strongReads) schedule() {
+	if s.starting || len(s.next) == 0 {
+		return
+	}
+	switch wait, ok := s.pace.Wait(s.sched.Now()); {
+	case !ok: // the end of a round calls schedule again
+	case wait > 0:
+		s.starting = true
+		s.sched.AfterFunc(wait, s.round)
+	default:
+		s.starting = true
 		s.sched.Go(s.round)
 	}
 }
 
-// round requests a ReadIndex for all waiting reads. Then it starts the next round.
+// round requests a ReadIndex for all waiting reads.
 func (s *strongReads) round() {
 	s.mu.Lock()
-	reads := s.next
-	s.next, s.running = nil, len(reads) > 0
+	reads, began := s.next, s.sched.Now()
+	s.next, s.starting = nil, false
+	s.pace.Begin(began)
 	s.mu.Unlock()
-	if len(reads) == 0 {
-		return
-	}
 	s.counts.Add(func(c *ReadCounts) { c.Rounds++ })
-	s.confirm(s.sched.Now().Add(readTimeout), func(i codec.Index, err error) {
+	s.confirm(began.Add(readTimeout), func(i codec.Index, err error) {
 		s.counts.Add(func(c *ReadCounts) {
 			if err != nil {
 				c.Failed += uint64(len(reads))
@@ -57,7 +69,10 @@ func (s *strongReads) round() {
 		for _, done := range reads {
 			done(i, err)
 		}
-		s.round()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.pace.End(s.sched.Now().Sub(began), err == nil)
+		s.schedule()
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/logmesh/logmesh/actors/internal/actor"
 	"github.com/logmesh/logmesh/actors/internal/actortest"
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/clientsession"
 )
 
 // readIndex calls ReadIndex with a timeout.
@@ -149,7 +150,7 @@ func TestReadsShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asks codec.Index // number of requests so far
 		answer := make(chan struct{})
-		s := strongReads{sched: actor.Goroutines(t.Context().Done()), ended: t.Context()}
+		s := strongReads{sched: actor.Goroutines(t.Context().Done()), ended: t.Context(), pace: clientsession.Pace{Limit: func() int { return 1 }}}
 		s.ask = func(_ codec.Message, _ time.Duration, done func(codec.Answer, error)) bool {
 			asks++
 			at := asks

@@ -87,13 +87,13 @@ func (g *Group) nonce() uint64 {
 	return binary.BigEndian.Uint64(b[:]) | 1 // 0 means none
 }
 
-// proposeTimeout is how long the leader may take to accept a proposal.
-const proposeTimeout = 5 * time.Second
-
 // newClient returns the client session of this node.
 func (g *Group) newClient() *clientsession.Client {
 	return clientsession.New(clientsession.Config{
-		Propose:   func(m *codec.Propose, done func(codec.Answer, error)) { g.leader.ask(m, proposeTimeout, done) },
+		Propose: func(m *codec.Propose, done func(codec.Answer, error)) {
+			g.leader.ask(m, clientsession.AcceptTimeout, done)
+		},
+		Overlap:   g.leader.proposalOverlap,
 		HasLeader: func() bool { v := g.view(); return v != nil && v.Leader != "" },
 		Nonce: func() [codec.OpenNonce]byte {
 			var random [codec.OpenNonce / 2]byte

@@ -174,6 +174,9 @@ func (m *Join) check() error {
 }
 
 func (m *Propose) check() error {
+	if m.After != 0 && m.After >= m.Number {
+		return errors.New("a proposal that follows a later one")
+	}
 	total := 0
 	for _, c := range m.Commands {
 		if err := checkEntry(KindCommand, len(c)); err != nil {
@@ -195,7 +198,7 @@ func (m *Retarget) check() error {
 }
 
 func (m *Answer) check() error {
-	if m.Status < CallOK || m.Status > CallRemoved {
+	if m.Status < CallOK || m.Status > CallOutOfOrder {
 		return fmt.Errorf("unknown status %d", m.Status)
 	}
 	return errors.Join(checkText("reason", m.Reason, maxReason), checkText("leader", string(m.Leader), maxPeer),

@@ -95,7 +95,7 @@ func eachField(visit func(name, key string, optional bool, typ reflect.Type)) {
 
 // messagesHash is a hash of all messages of LatestVersion: of their fields, and of
 // the limits of their frames.
-const messagesHash = "f712f0de78ff0af053595f536116366f407c779cd9dae36b0a97211b342e428d"
+const messagesHash = "324d086c5d87b86f36237328a04545ca597107d64d29a006e77619c4ad79e92d"
 
 // A message must not change under one version: nodes of the commit before this one
 // would refuse it.

@@ -317,6 +317,9 @@ type (
 	// commands it asks any member whether its disk has room for some.
 	Propose struct {
 		Commands [][]byte `cbor:"1,keyasint"`
+		// Only bonds of version 7 carry these.
+		Number uint64 `cbor:"2,keyasint,omitempty"` // rises with each proposal of a client session; 0: the proposal has no order
+		After  uint64 `cbor:"3,keyasint,omitempty"` // Number of the proposal that the leader must have accepted first; 0: none
 	}
 
 	// ReadIndex asks the leader for an index at which a read is linearizable.
@@ -403,6 +406,7 @@ const (
 	CallRefused     CallStatus = 4 // not possible; Reason says why
 	CallUnavailable CallStatus = 5 // not now, or not done yet; try again
 	CallRemoved     CallStatus = 6 // Join: the raft id was removed, at Index, and will not be added again
+	CallOutOfOrder  CallStatus = 7 // Propose with a Number: not accepted, because of the proposals before or after it
 )
 
 // GroupTag says in an announcement that a node takes part in a group.

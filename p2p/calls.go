@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -29,6 +30,8 @@ var since = map[codec.FrameType]uint64{
 	codec.TypeReturn: 4, codec.TypeRestrict: codec.RestrictedVersion, codec.TypeSetRight: codec.RestrictedVersion, codec.TypeRevoke: codec.RestrictedVersion,
 	codec.TypePresent: codec.RestrictedVersion, codec.TypeKeys: codec.RestrictedVersion,
 }
+
+var errOlderPeer = errors.New("the peer runs an older version of the program")
 
 // Call sends a question to a peer and waits for the answer: see Handler.Called. Call waits
 // until ctx ends or the peer falls silent, or callTimeout if ctx has no deadline. It bonds first if there is no
@@ -59,40 +62,106 @@ func (g *Group) call(ctx context.Context, p peer.ID, m codec.Message) (answer co
 		return answer, err
 	}
 	if b.version < since[codec.TypeOf(m)] {
-		return answer, errors.New("the peer runs an older version of the program")
+		return answer, errOlderPeer
 	}
-	s, err := g.openStream(ctx, b, protoCall, g.newOpen(), m)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	answers := g.net.liveness.whileAnswers(p)
+	defer context.AfterFunc(answers, cancel)()
+	defer func() {
+		if err != nil && answers.Err() != nil {
+			err = errSilent
+		}
+	}()
+	s, err := g.ask(ctx, b, m)
 	if err != nil {
 		return answer, err
 	}
 	defer context.AfterFunc(ctx, func() { _ = s.ResetWithError(codeClosed) })()
-	answers := g.net.liveness.whileAnswers(p)
-	defer context.AfterFunc(answers, func() { _ = s.ResetWithError(codeClosed) })()
 	_ = s.CloseWrite() // fails if the answer is here already and the peer has closed its side
 	if err := receive(s, &answer); err != nil {
 		_ = s.ResetWithError(codeProtocol)
-		if answers.Err() != nil {
-			err = errSilent
-		}
 		return answer, explain(err)
 	}
 	_ = s.Close()
 	return answer, nil
 }
 
+// ask opens a stream with a question. ctx limits only that.
+func (g *Group) ask(ctx context.Context, b *bond, m codec.Message) (*stream, error) {
+	q, proposes := m.(*codec.Propose)
+	if !proposes || len(q.Commands) == 0 {
+		return g.openStream(ctx, b, protoCall, g.newOpen(), m)
+	}
+	if b.version < codec.LinkVersion {
+		if q.After != 0 {
+			return nil, errOlderPeer
+		}
+		q = &codec.Propose{Commands: q.Commands}
+	}
+	frames, err := codec.AppendFrame(nil, g.newOpen())
+	if err == nil {
+		frames, err = codec.AppendFrame(frames, q)
+	}
+	if err != nil {
+		return nil, err
+	}
+	select { // proposals that shared the link would all arrive late
+	case b.proposing <- struct{}{}:
+		defer func() { <-b.proposing }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	raw, err := g.openOn(ctx, b.peer, protoCall)
+	if err != nil {
+		return nil, err
+	}
+	s := newStream(raw, g, b)
+	defer context.AfterFunc(ctx, func() { _ = s.ResetWithError(codeClosed) })()
+	if _, err := s.Write(frames); err != nil { // without a deadline: the peer resets a question that stalls
+		_ = s.ResetWithError(codeProtocol)
+		return nil, explain(err)
+	}
+	return s, nil
+}
+
+// Alive reports whether a peer is bonded and not silent.
+func (g *Group) Alive(name codec.PeerID) bool {
+	p, err := decodePeer(name)
+	return err == nil && g.Version(name) != 0 && !g.net.liveness.silent(p)
+}
+
+// questionStep is the number of bytes of a question after which the deadline for the rest begins again.
+const questionStep = 16 << 10
+
+// questionReader reads a question that may take long, as long as it makes progress.
+type questionReader struct {
+	*stream
+	read int // bytes since the deadline began
+}
+
+func (r *questionReader) Read(p []byte) (int, error) {
+	n, err := r.stream.Read(p)
+	if r.read += n; r.read >= questionStep {
+		r.read = 0
+		_ = r.SetReadDeadline(time.Now().Add(r.group.net.wait.frame))
+	}
+	return n, err
+}
+
 // serveCall reads one question and writes what the Handler answers.
 func serveCall(s *stream, _ codec.RaftOpen) network.StreamErrorCode {
 	g := s.group
-	gate := g.strangers
+	gate, from := g.strangers, io.Reader(s)
 	if g.linked(s.bond.peer, (*link).entitled) {
-		gate = g.calls
+		gate, from = g.calls, &questionReader{stream: s}
 	}
 	if !gate.enter(s.bond.peer) {
 		return codeBusy
 	}
 	defer gate.leave(s.bond.peer)
 	_ = s.SetReadDeadline(time.Now().Add(g.net.wait.frame))
-	question, _, err := receiveOne(s, nil, &codec.Join{}, &codec.Leave{}, &codec.Propose{}, &codec.ReadIndex{}, &codec.Members{},
+	question, _, err := receiveOne(from, nil, &codec.Join{}, &codec.Leave{}, &codec.Propose{}, &codec.ReadIndex{}, &codec.Members{},
 		&codec.Remove{}, &codec.Promote{}, &codec.Transfer{}, &codec.Retarget{}, &codec.Return{},
 		&codec.Restrict{}, &codec.SetRight{}, &codec.Revoke{}, &codec.Present{}, &codec.Keys{})
 	if err != nil {

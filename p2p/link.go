@@ -62,6 +62,8 @@ type bond struct {
 	notified chan struct{}   // closed when Handler.Bonded has returned
 	ctx      context.Context // ends with the bond
 	cancel   context.CancelFunc
+
+	proposing chan struct{} // holds a token while a proposal is written
 }
 
 // attempt is one attempt to bond as dialer. All callers that need the bond wait
@@ -166,7 +168,8 @@ func (g *Group) establish(p peer.ID, nonce codec.Hash, proof codec.Proof, key co
 		g.endLocked(l)
 	}
 	b := &bond{
-		peer: p, name: l.name, theirs: theirs, version: min(proof.Version, g.speaks.newest),
+		proposing: make(chan struct{}, 1),
+		peer:      p, name: l.name, theirs: theirs, version: min(proof.Version, g.speaks.newest),
 		log: log, notified: make(chan struct{}),
 	}
 	b.ctx, b.cancel = context.WithCancel(g.ctx)

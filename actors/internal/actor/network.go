@@ -36,6 +36,8 @@ type Network interface {
 	Version(codec.PeerID) uint64
 	// RoundTrip returns the smoothed round trip to a peer, or 0 if it is unknown. It falls at once and rises slowly.
 	RoundTrip(codec.PeerID) time.Duration
+	// Alive reports whether signs of life come from a bonded peer. A call to it is then not lost: the peer answers it, or resets it.
+	Alive(codec.PeerID) bool
 }
 
 // ConfiguredPeer is a node in the list of addresses with which all nodes of a new group are started.
@@ -64,12 +66,34 @@ func (n asyncNetwork) Reply(to codec.PeerID, m codec.AvailabilityReply, timeout 
 }
 
 func (n asyncNetwork) Call(to codec.PeerID, m codec.Message, timeout time.Duration, done func(codec.Answer, error)) func() {
-	ctx, cancel := context.WithTimeout(n.ctx, timeout)
+	ctx, cancel := n.callContext(to, m, timeout)
 	go func() {
 		defer cancel()
 		done(n.Network.Call(ctx, to, m))
 	}()
 	return cancel
+}
+
+// longestCall limits a write or a strong read at a peer that is alive.
+const longestCall = 10 * time.Minute
+
+// callContext returns the context of a call. A write or a strong read outlasts its timeout while the peer is alive: it may
+// be large, or wait on the link behind something large. The peer limits the time from the arrival to its answer.
+func (n asyncNetwork) callContext(to codec.PeerID, m codec.Message, timeout time.Duration) (context.Context, context.CancelFunc) {
+	if q, proposes := m.(*codec.Propose); (!proposes || len(q.Commands) == 0) && codec.TypeOf(m) != codec.TypeReadIndex {
+		return context.WithTimeout(n.ctx, timeout)
+	}
+	ctx, cancel := context.WithTimeout(n.ctx, longestCall)
+	timer := time.AfterFunc(timeout, func() {
+		defer cancel()
+		for ctx.Err() == nil && n.Alive(to) {
+			select {
+			case <-ctx.Done():
+			case <-time.After(time.Second):
+			}
+		}
+	})
+	return ctx, func() { timer.Stop(); cancel() }
 }
 
 func (n asyncNetwork) OpenSync(to codec.PeerID, timeout time.Duration, done func(stream.Conn, error)) func() {

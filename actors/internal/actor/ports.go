@@ -28,7 +28,7 @@ type Port interface {
 	RoundTrip(codec.PeerID) time.Duration
 
 	Reply(to codec.PeerID, m codec.AvailabilityReply, timeout time.Duration, done func(error))
-	// Call sends a request. cancel ends the wait for its answer.
+	// Call sends a request. cancel ends the wait for its answer. A write or a strong read that is still on the link outlasts timeout.
 	Call(to codec.PeerID, m codec.Message, timeout time.Duration, done func(codec.Answer, error)) (cancel func())
 	// OpenSync opens a sync stream. cancel ends the attempt, and closes a stream that
 	// was not started.

@@ -19,15 +19,19 @@ type Call struct {
 	late    bool               // the outcome matters after the caller has left; only the caller uses it
 	// guarded by Client.mu
 	seq      uint64
-	proposed time.Time // when it was last accepted; zero: never
+	proposed time.Time // when it was last accepted; zero: never, or it is lost
 	refused  time.Time // when it last found no room; zero: never
-	flying   bool      // it is in the running proposal
-	maybe    bool      // a leader may have it
+	flying   int       // number of proposals without an answer that have it
+	sent     bool      // one of them is in the chain of flights
+	maybe    bool      // a leader may have it from a proposal that has ended
 }
+
+// uncertain reports whether a leader may have the command.
+func (call *Call) uncertain() bool { return call.maybe || call.flying > 0 }
 
 // due reports whether a call must be proposed, for the first time or again.
 func (call *Call) due(now time.Time) bool {
-	return (call.proposed.IsZero() || now.Sub(call.proposed) >= RepeatAfter) && (call.refused.IsZero() || now.Sub(call.refused) >= fullRetry)
+	return !call.sent && call.proposed.IsZero() && (call.refused.IsZero() || now.Sub(call.refused) >= fullRetry)
 }
 
 // Begin queues a command. Await returns its outcome. The only error is state.ErrClosed.
@@ -83,11 +87,11 @@ func (c *Client) withReason(err error) error {
 func (c *Client) Abandon(call *Call) (maybe bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if call.late && c.pending[call.seq] == call && (call.maybe || call.flying) {
+	if call.late && c.pending[call.seq] == call && call.uncertain() {
 		return true
 	}
 	if c.remove(call) {
-		maybe = call.maybe || call.flying
+		maybe = call.uncertain()
 	} else if i := slices.Index(c.queue, call); i >= 0 {
 		c.queue = slices.Delete(c.queue, i, i+1)
 	} else {

@@ -1,15 +1,15 @@
 // Package clientsession sends the requests of a node to the leader, so that each is applied exactly once.
 //
 // A Client numbers its requests in a client session, which is part of the replicated state. It proposes a request again
-// after a change of the leader or a timeout, until the outcome arrives from this node's own state. One proposal is in flight
-// at a time, with all requests that wait.
+// after a change of the leader or a timeout, until the outcome arrives from this node's own state. Each proposal has all
+// requests that wait. To a near leader, one proposal is in flight at a time. To a far one they overlap, and its Sequencer keeps
+// their order.
 package clientsession
 
 import (
 	"bytes"
 	"errors"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,15 +19,15 @@ import (
 	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
-// RepeatAfter is the time without an outcome after which a command is proposed again.
+// RepeatAfter is the time without an outcome after which an accepted command is proposed again, or probed; see probe.go.
 const RepeatAfter = 2 * time.Second
 
 // NoLeaderPause is the time before a request is repeated that no leader has answered.
 const NoLeaderPause = 100 * time.Millisecond
 
 const (
-	sessionWindow = 1024    // limit of a session's commands without an answer
-	sessionBytes  = 8 << 20 // limit of their sizes, but for a single one
+	sessionWindow = state.Window - 1 // limit of a session's commands without an answer; the last number is for a probe
+	sessionBytes  = 8 << 20          // limit of their sizes, but for a single one
 	pollEvery     = 50 * time.Millisecond
 	fullRetry     = 250 * time.Millisecond // after which a command that found no room is proposed again
 	fullTimeout   = 3 * time.Second        // how long a command waits for a leader with room
@@ -47,6 +47,8 @@ type Scheduler interface {
 type Config struct {
 	// Propose sends a proposal to the leader. It calls done once, later.
 	Propose func(m *codec.Propose, done func(codec.Answer, error))
+	// Overlap returns how many proposals may be in flight, from 1 to MaxOverlap.
+	Overlap func() int
 	// HasLeader reports whether a leader is known.
 	HasLeader func() bool
 	// Nonce returns a new state.Nonce.
@@ -77,15 +79,17 @@ type Client struct {
 	epoch   uint64 // number of leader changes so far
 	full    error  // the leader's last answer about its disk; nil: it takes commands
 	single  bool   // disks are full, so the leader takes or refuses one command at a time
+	flights flights
+	probe   *Call // nil: none is pending
 	counts  Counts
 	closed  bool
-	busy    bool // a turn is running; see turn
+	busy    bool // a turn will start
 	timed   bool // a timer will start the next turn
 }
 
 // New returns a client without a session. It opens one for its first command.
 func New(cfg Config) *Client {
-	return &Client{cfg: cfg, window: memory.Fit(sessionBytes), next: 1, low: 1, pending: map[uint64]*Call{}}
+	return &Client{cfg: cfg, window: memory.Fit(sessionBytes), next: 1, low: 1, pending: map[uint64]*Call{}, flights: flights{pace: Pace{Limit: cfg.Overlap}}}
 }
 
 // add queues a command.
@@ -101,16 +105,12 @@ func (c *Client) add(call *Call) (*Call, error) {
 	return call, nil
 }
 
-// poke starts a turn, unless one is running, which another follows. c.mu is held.
-func (c *Client) poke() {
-	if !c.busy {
-		c.busy = true
-		c.cfg.Sched.Go(c.turn)
-	}
-}
-
 // end answers a call that was removed. c.mu is held.
 func (c *Client) end(call *Call, o state.Outcome) {
+	if call == c.probe {
+		c.probeEnded()
+		return
+	}
 	c.counts.add(o)
 	if o.Err == nil && c.cfg.Took != nil {
 		c.cfg.Took(c.cfg.Sched.Now().Sub(call.begun))
@@ -133,177 +133,6 @@ func (c *Client) remove(call *Call) bool {
 		c.poke()
 	}
 	return true
-}
-
-// proposal is a batch of commands for the leader.
-type proposal struct {
-	commands [][]byte
-	calls    []*Call // one for each command; nil: it opens the client's session
-	size     int     // bytes of the commands
-	epoch    uint64  // Client.epoch when it was made
-}
-
-// add adds a command. It returns false if there is no room.
-func (p *proposal) add(call *Call, data []byte) bool {
-	if p.size > 0 && p.size+len(data) > codec.MaxProposal || len(p.calls) == codec.MaxProposals {
-		return false
-	}
-	p.size += len(data)
-	p.commands, p.calls = append(p.commands, data), append(p.calls, call)
-	return true
-}
-
-// turn proposes a batch, and then starts the next turn. If there is nothing to propose, the
-// next turn starts after pollEvery at the latest, while commands have no answer.
-func (c *Client) turn() {
-	c.mu.Lock()
-	p := c.batch()
-	if len(p.calls) == 0 {
-		defer c.mu.Unlock()
-		c.busy = false
-		if !c.closed && !c.timed && len(c.pending)+len(c.queue) > 0 {
-			c.timed = true
-			c.cfg.Sched.AfterFunc(pollEvery, func() {
-				c.mu.Lock()
-				defer c.mu.Unlock()
-				c.timed = false
-				c.poke()
-			})
-		}
-		return
-	}
-	c.mu.Unlock()
-	c.cfg.Propose(&codec.Propose{Commands: p.commands}, func(answer codec.Answer, err error) {
-		if c.proposed(p, answer, err) {
-			c.turn()
-		} else {
-			c.cfg.Sched.AfterFunc(NoLeaderPause, c.turn)
-		}
-	})
-}
-
-// batch collects the commands to propose now: those that were not accepted yet or wait too
-// long for an answer. Without a session, it only opens one.
-func (c *Client) batch() *proposal {
-	p, now := &proposal{epoch: c.epoch}, c.cfg.Sched.Now()
-	switch {
-	case c.closed:
-		return p
-	case !c.cfg.HasLeader(): // the outcome of a command in a proposal would be unknown until the answer
-		c.full = nil
-		return p
-	case c.session.Load() == 0:
-		if len(c.queue) > 0 && now.Sub(c.openAt) >= RepeatAfter {
-			if c.opening == nil {
-				nonce := c.cfg.Nonce()
-				c.opening = &nonce
-			}
-			c.openAt = now
-			p.add(nil, codec.AppendCommand(nil, codec.Command{Payload: c.opening[:]}))
-		}
-		return p
-	}
-	for len(c.queue) > 0 && c.next < c.low+sessionWindow {
-		call := c.queue[0]
-		if c.size > 0 && c.size+len(call.command) > c.window {
-			break
-		}
-		c.size += len(call.command)
-		c.queue = c.queue[1:]
-		call.seq = c.next
-		c.pending[c.next] = call
-		c.next++
-	}
-	from, to := c.low, c.next
-	if c.single {
-		from = c.longestRefused(now)
-		to = from + 1
-	}
-	for seq := from; seq < to; seq++ {
-		call := c.pending[seq]
-		if call == nil || !call.due(now) {
-			continue
-		}
-		data := codec.AppendCommand(nil, codec.Command{
-			Session: codec.SessionID(c.session.Load()), Seq: seq, Low: c.low, Payload: call.command,
-		})
-		if !p.add(call, data) {
-			break
-		}
-		call.flying = true
-	}
-	return p
-}
-
-// longestRefused returns the number of the due call that was refused longest ago, or never. So writes that find no room do
-// not hold up a delete. It returns 0 if no call is due.
-func (c *Client) longestRefused(now time.Time) (seq uint64) {
-	for _, call := range c.numbered() {
-		if call.due(now) && (seq == 0 || call.refused.Before(c.pending[seq].refused)) {
-			seq = call.seq
-		}
-	}
-	return seq
-}
-
-// proposed handles the answer to a proposal. It reports whether the next proposal may follow at once.
-func (c *Client) proposed(p *proposal, answer codec.Answer, err error) (next bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	accepted := 0     // the first calls
-	var refused error // why the leader takes no commands; nil: it takes them, or there is no leader
-	c.full, c.single = nil, false
-	switch {
-	case err != nil:
-	case answer.Status == codec.CallOK:
-		accepted, c.single = min(int(answer.Index), len(p.calls)), answer.Reason != ""
-	case answer.Status == codec.CallRefused:
-		c.cfg.Logger.Warn("the leader refused commands", "reason", answer.Reason)
-		refused = c.cfg.Refusal(answer)
-	case answer.Status == codec.CallNoQuorum && answer.Reason != "":
-		c.full, c.single = c.cfg.Refusal(answer), true
-		refused = c.full
-	}
-	now := c.cfg.Sched.Now()
-	// A full disk ends a call only after fullTimeout: a voter with room may take over, or
-	// somebody may free space.
-	over := func(call *Call) bool {
-		return refused != nil && (c.full == nil || now.Sub(call.begun) >= fullTimeout)
-	}
-	for i, call := range p.calls {
-		if call == nil { // the queue waits for the session
-			c.queue = slices.DeleteFunc(c.queue, func(call *Call) bool {
-				if !over(call) {
-					return false
-				}
-				c.end(call, state.Outcome{Err: refused})
-				return true
-			})
-			continue
-		}
-		if i < accepted && p.epoch == c.epoch { // otherwise it may be lost with its leader
-			call.proposed = now
-		}
-		call.flying = false
-		// Without an answer in time, the command may still be accepted.
-		if i < accepted || err != nil || answer.Status == codec.CallUnavailable {
-			call.maybe = true
-		}
-		if c.full != nil {
-			if i > 0 {
-				continue // the leader has not looked at it
-			}
-			call.refused = now
-		}
-		if over(call) && c.remove(call) {
-			c.end(call, state.Outcome{Err: refused, Maybe: call.maybe})
-		}
-	}
-	if accepted == 0 || p.epoch != c.epoch {
-		c.openAt = time.Time{}
-	}
-	examined := accepted > 0 || c.full != nil && p.calls[0] != nil // the leader has decided on the first command
-	return accepted == len(p.calls) || c.single && examined
 }
 
 // Owns reports whether a session is the open one of this client.
@@ -354,7 +183,7 @@ func (c *Client) numbered() (out []*Call) {
 func (c *Client) expired() {
 	var again []*Call
 	for _, call := range c.numbered() {
-		if call.maybe || call.flying {
+		if call.uncertain() || call == c.probe {
 			c.end(call, state.Outcome{Err: ErrExpired, Maybe: true})
 		} else {
 			call.seq, call.proposed = 0, time.Time{}
@@ -385,7 +214,7 @@ func (c *Client) Close() {
 	defer c.mu.Unlock()
 	c.closed = true
 	for _, call := range append(c.numbered(), c.queue...) {
-		c.end(call, state.Outcome{Err: state.ErrClosed, Maybe: call.maybe || call.flying})
+		c.end(call, state.Outcome{Err: state.ErrClosed, Maybe: call.uncertain()})
 	}
 	c.queue, c.pending = nil, map[uint64]*Call{}
 }

@@ -160,7 +160,7 @@ func newLeader(t *testing.T) *fakeLeader {
 		go func() { done(l.propose(m)) }()
 	}
 	l.client = New(Config{
-		Propose: propose, HasLeader: func() bool { return true }, Sched: scheduler{}, Logger: slog.New(slog.DiscardHandler),
+		Propose: propose, Overlap: func() int { return 1 }, HasLeader: func() bool { return true }, Sched: scheduler{}, Logger: slog.New(slog.DiscardHandler),
 		Refusal: func(a codec.Answer) error { return &refusedError{a.Reason} },
 		Nonce: func() [codec.OpenNonce]byte {
 			nonce++

@@ -17,8 +17,8 @@ import (
 var (
 	newerSamples = map[string][]string{first: {"Answer with keys", "Answer of a restricted group"}}
 	newerFields  = map[string]*regexp.Regexp{
-		first:  regexp.MustCompile(`^Answer\.(Keys|Config\.Restricted|Config\.Members\.Grant)[ .]|^(Keys|Present|Restrict|Return|Revoke|SetRight)\.|^Progress\.Clock `),
-		second: regexp.MustCompile(`^Progress\.Clock `),
+		first:  regexp.MustCompile(`^Answer\.(Keys|Config\.Restricted|Config\.Members\.Grant)[ .]|^(Keys|Present|Restrict|Return|Revoke|SetRight)\.|^Progress\.Clock |^Propose\.(Number|After) `),
+		second: regexp.MustCompile(`^Progress\.Clock |^Propose\.(Number|After) `),
 	}
 )
 

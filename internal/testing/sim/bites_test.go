@@ -35,8 +35,8 @@ var mistakes = []mistake{
 		"		d.port.Save(&r)\n", "		if MISTAKE {\n			d.send(r.After)\n		}\n		d.port.Save(&r)\n", 50,
 	},
 	{
-		"a command is done when a leader has accepted it", "internal/engine/clientsession/client.go",
-		"		call.flying = false\n", "		call.flying = false\n		if MISTAKE && i < accepted && c.remove(call) {\n			c.end(call, state.Outcome{Index: 1, Answer: []byte{0}})\n		}\n", 10,
+		"a command is done when a leader has accepted it", "internal/engine/clientsession/propose.go",
+		"			call.proposed = now\n		}\n", "			call.proposed = now\n		}\n		if MISTAKE && i < accepted && c.remove(call) {\n			c.end(call, state.Outcome{Index: 1, Answer: []byte{0}})\n		}\n", 10,
 	},
 	{
 		"the vote is forgotten at a start", "internal/engine/consensus/storage.go",
@@ -131,7 +131,7 @@ var mistakes = []mistake{
 		"		case s.ended(c.Seq) || ", "		case s.ended(c.Seq) && !MISTAKE || ", 1000,
 	},
 	{
-		"a repeated command gets a new number", "internal/engine/clientsession/client.go",
+		"a repeated command gets a new number", "internal/engine/clientsession/propose.go",
 		"		if call == nil || !call.due(now) {\n			continue\n		}\n",
 		"		if call == nil || !call.due(now) {\n			continue\n		}\n		if MISTAKE && call.maybe {\n			delete(c.pending, seq)\n			call.seq, call.maybe = c.next, false\n			c.pending[c.next] = call\n			c.next++\n			continue\n		}\n", 50,
 	},
