@@ -95,7 +95,7 @@ func eachField(visit func(name, key string, optional bool, typ reflect.Type)) {
 
 // messagesHash is a hash of all messages of LatestVersion: of their fields, and of
 // the limits of their frames.
-const messagesHash = "324d086c5d87b86f36237328a04545ca597107d64d29a006e77619c4ad79e92d"
+const messagesHash = "e9a16d6324a4a211e85adf67f2cebb17d72e8659bb3492ddad79ca96d6d68ac6"
 
 // A message must not change under one version: nodes of the commit before this one
 // would refuse it.

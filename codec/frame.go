@@ -37,6 +37,8 @@ const (
 	TypeLeaves              FrameType = 0x37
 	TypeBlocks              FrameType = 0x38
 	TypeEnd                 FrameType = 0x39
+	TypeOutline             FrameType = 0x3a
+	TypeWantRows            FrameType = 0x3b
 
 	TypeJoin      FrameType = 0x40
 	TypeLeave     FrameType = 0x41
@@ -91,6 +93,8 @@ var frameTypes = map[FrameType]struct {
 	TypeLeaves:              {"Leaves", 16 << 10},
 	TypeBlocks:              {"Blocks", MaxBlock + blocksHeadMax},
 	TypeEnd:                 {"End", 4 << 10},
+	TypeOutline:             {"Outline", 81 << 10},
+	TypeWantRows:            {"WantRows", 33 << 10},
 
 	TypeJoin:      {"Join", 16 << 10},
 	TypeLeave:     {"Leave", 1 << 10},

@@ -53,6 +53,8 @@ func FuzzFetch(f *testing.F)               { fuzzMessage(f, TypeFetch) }
 func FuzzExtend(f *testing.F)              { fuzzMessage(f, TypeExtend) }
 func FuzzTrim(f *testing.F)                { fuzzMessage(f, TypeTrim) }
 func FuzzCancel(f *testing.F)              { fuzzMessage(f, TypeCancel) }
+func FuzzOutline(f *testing.F)             { fuzzMessage(f, TypeOutline) }
+func FuzzWantRows(f *testing.F)            { fuzzMessage(f, TypeWantRows) }
 func FuzzLeaves(f *testing.F)              { fuzzMessage(f, TypeLeaves) }
 func FuzzEnd(f *testing.F)                 { fuzzMessage(f, TypeEnd) }
 func FuzzJoin(f *testing.F)                { fuzzMessage(f, TypeJoin) }

@@ -213,6 +213,8 @@ type (
 		Ranges []WantRange `cbor:"5,keyasint"`
 		// Checkpoint asks for pages of the checkpoint at this index instead of blocks.
 		Checkpoint Index `cbor:"6,keyasint,omitempty"`
+		// Outlines allows an Outline in place of a page. Only bonds of LinkVersion carry it.
+		Outlines bool `cbor:"7,keyasint,omitempty"`
 	}
 
 	// Extend adds ranges to an open lease: at the end of its list, or before all

@@ -75,6 +75,8 @@ func TestMessageRules(t *testing.T) {
 		"too many held ranges":     held(manyHeld(MaxHeld + 1)...),
 		"no reason":                &End{},
 		"unknown reason":           &End{Reason: EndRefused + 1},
+		"outline of no rows":       &Outline{},
+		"half a fingerprint":       &Outline{Fingerprints: []byte{1, 2, 3}},
 		"fetch of nothing":         &Fetch{},
 		"fetch of an empty range":  &Fetch{Ranges: []WantRange{{From: 3, To: 3}}},
 		"fetch too far":            &Fetch{Ranges: []WantRange{{From: 3, To: maxBlockNumber + 1}}},
