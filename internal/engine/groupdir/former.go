@@ -11,6 +11,7 @@ import (
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/internal/engine/ledger"
+	"github.com/logmesh/logmesh/internal/engine/state/disk"
 )
 
 // leftFile is in the directory of a member that left the group by itself, and has its raft id.
@@ -31,6 +32,11 @@ func HasLeft(dir string, id codec.RaftID) bool {
 // what nobody else has, until the node has the group's data again.
 func former(dir string) string {
 	return filepath.Join(filepath.Dir(filepath.Dir(dir)), "former", filepath.Base(dir))
+}
+
+// formerRows returns the places of old rows: where SetAside moves them, and where the manual tells people to.
+func formerRows(dir string) []string {
+	return []string{filepath.Join(former(dir), disk.Dir), filepath.Join(dir+".old", disk.Dir), filepath.Join(dir, disk.Dir+".old")}
 }
 
 // SetAside moves the directory of a removed member away, so that the node can join the group as a new member.

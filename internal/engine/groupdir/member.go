@@ -84,9 +84,10 @@ func (m *Member) OpenRows(store state.Store) (err error) {
 	} else {
 		_, config := m.Ledger.RaftApplied()
 		m.State, err = disk.Open(vfs.Default, filepath.Join(m.opts.Dir, disk.Dir), openfiles.Mine().Database, m.log, disk.Log{
-			Has:   func(i codec.Index, term codec.Term) bool { return Has(m.Ledger, i, term) },
-			Whole: m.Ledger.Begin().Index == 0,
-			Alone: len(config.Members) == 1 && config.Members[0].Peer == m.opts.Peer,
+			Has:    func(i codec.Index, term codec.Term) bool { return Has(m.Ledger, i, term) },
+			Whole:  m.Ledger.Begin().Index == 0,
+			Alone:  len(config.Members) == 1 && config.Members[0].Peer == m.opts.Peer,
+			Former: formerRows(m.opts.Dir),
 		})
 	}
 	if err != nil {

@@ -30,8 +30,8 @@ func (o *Origin) Page() ([]byte, error) {
 		e := &o.Entries[i]
 		b = appendBytes(append(binary.AppendUvarint(b, uint64(e.Term)), byte(e.Kind)), e.Data)
 	}
-	page := appendRow(nil, string([]byte{appliedKey}), o.At.append(nil))
-	return appendRow(page, string([]byte{originKey}), b), nil
+	page := AppendRow(nil, string([]byte{appliedKey}), o.At.append(nil))
+	return AppendRow(page, string([]byte{originKey}), b), nil
 }
 
 // OriginIn is the reverse of Origin.Page.
@@ -66,7 +66,7 @@ func EditPage(page []byte, prefix string, edit func(key string, data []byte) []b
 				expires, data := parseValue(value)
 				value = appendValue(nil, expires, edit(string(key), data))
 			}
-			out = appendRow(out, string(key), value)
+			out = AppendRow(out, string(key), value)
 			return nil
 		})
 	})
@@ -93,8 +93,16 @@ func parseOrigin(at Position, data []byte) (*Origin, error) {
 	return o, r.err()
 }
 
-func appendRow(b []byte, key string, value []byte) []byte {
+// AppendRow appends a row to a page.
+func AppendRow(b []byte, key string, value []byte) []byte {
 	return appendBytes(appendBytes(b, key), value)
+}
+
+// CutRow returns the key of a page's first row, and the rows behind it. ok is false if there is no whole row.
+func CutRow(page []byte) (key, rest []byte, ok bool) {
+	r := reader{rest: page}
+	key, _ = r.bytes(), r.bytes()
+	return key, r.rest, !r.failed && len(key) > 0
 }
 
 // EachRow calls do for each row of a page, in the order of the keys.
@@ -169,7 +177,7 @@ func eachPage(rows Rows, o *Origin, do func(start string, page []byte) error) er
 			if len(page) == 0 {
 				start = key
 			}
-			if page = appendRow(page, key, value); len(page) >= pageBytes {
+			if page = AppendRow(page, key, value); len(page) >= pageBytes {
 				err = do(start, page)
 				page = page[:0]
 			}
@@ -198,7 +206,7 @@ func (c *Checkpoint) Encoded(number uint64, buf *[]byte) ([]byte, error) {
 	b := (*buf)[:0]
 	err := Protect(func() error {
 		c.rows.Scan(c.starts[number-1], to, false, func(key string, value []byte) bool {
-			b = appendRow(b, key, value)
+			b = AppendRow(b, key, value)
 			return true
 		})
 		return nil

@@ -215,6 +215,9 @@ func (s *State) Ended(id codec.SessionID, seq uint64) bool {
 // Receive continues or begins to receive a checkpoint. Any goroutine may call it.
 func (s *State) Receive(c codec.Checkpoint) (Incoming, error) { return s.present().Receive(c) }
 
+// Receiving returns the index of the checkpoint that Receive would continue, or 0. Any goroutine may call it.
+func (s *State) Receiving() codec.Index { return s.present().Receiving() }
+
 // Size returns the size of the rows in bytes. Any goroutine may call it.
 func (s *State) Size() int64 { return s.present().Size() }
 

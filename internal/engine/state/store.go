@@ -62,6 +62,8 @@ type Store interface {
 	Kept() (Copy, error)
 	// Receive continues to receive a checkpoint, or begins anew. Any goroutine may call it.
 	Receive(codec.Checkpoint) (Incoming, error)
+	// Receiving returns the index of the checkpoint that Receive would continue, or 0. Any goroutine may call it.
+	Receiving() codec.Index
 	// Close makes all commits durable. Readers may get ErrClosed from then on.
 	Close() error
 	// Detach is like Close for a store that another one has replaced or will replace, but it waits until
@@ -247,6 +249,9 @@ func (m *Memory) Receive(c codec.Checkpoint) (Incoming, error) {
 	}
 	return &m.pages, nil
 }
+
+// Receiving returns the index of the last Receive.
+func (m *Memory) Receiving() codec.Index { return m.pages.of.Index }
 
 func (in *incomingMemory) Pages() uint64 { return uint64(len(in.list)) }
 

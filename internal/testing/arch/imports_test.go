@@ -28,6 +28,7 @@ var layers = []layer{
 	{"internal/engine/datadir", []string{"internal/engine/database", "internal/engine/errno"}},
 	{"internal/engine/value", []string{"codec"}},
 	{"internal/engine/state", []string{"codec", "internal/engine/value"}},
+	{"internal/engine/diff", []string{"codec", "internal/engine/state"}},
 	{"internal/engine/access", []string{"codec", "status", "internal/engine/state", "internal/engine/value"}},
 	{"internal/engine/state/disk", []string{"codec", "internal/engine/database", "internal/engine/memory", "internal/engine/state"}},
 	{"internal/engine/state/disk/disktest", []string{"internal/engine/database"}},
@@ -133,7 +134,7 @@ var layers = []layer{
 // actorMay returns what the package of an actor may import: the packages of the actors whose messages it sends or
 // receives, and what all actors may.
 func actorMay(more ...string) []string {
-	return append(more, "codec", "status", "actors/internal/...", "internal/engine/catchup", "internal/engine/clientsession",
+	return append(more, "codec", "status", "actors/internal/...", "internal/engine/catchup", "internal/engine/clientsession", "internal/engine/diff",
 		"internal/engine/consensus", "internal/engine/groupdir", "internal/engine/ledger", "internal/engine/memory", "internal/engine/state")
 }
 

@@ -35,10 +35,11 @@ const Dir = "state"
 //	new-table   a table that is being made
 //	running     which call runs, see watchdog
 type home struct {
-	fs    *database.FS
-	root  string
-	files int // that a database may keep open
-	log   *slog.Logger
+	fs     *database.FS
+	root   string
+	files  int // that a database may keep open
+	log    *slog.Logger
+	former []string // see Log.Former
 
 	lock     *pebble.Lock
 	watchdog *watchdog
@@ -140,6 +141,8 @@ type Log struct {
 	Whole bool
 	// Alone says that this node is the only member. No other one can send the rows.
 	Alone bool
+	// Former has directories that may have the rows of a former membership. The first such rows are read as state.OldRows.
+	Former []string
 }
 
 // Open opens the state in a directory. If its rows are damaged, or do not fit the log, Open sets them aside
@@ -150,6 +153,7 @@ func Open(fs vfs.FS, root string, files int, log *slog.Logger, entries Log) (*st
 	if err != nil {
 		return nil, err
 	}
+	h.former = entries.Former
 	s, err := h.openState(entries)
 	if err != nil {
 		return nil, errors.Join(err, h.close())
