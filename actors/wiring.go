@@ -14,6 +14,7 @@ import (
 	"github.com/logmesh/logmesh/actors/replay"
 	"github.com/logmesh/logmesh/actors/storer"
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/catchup"
 	"github.com/logmesh/logmesh/internal/engine/clientsession"
 	"github.com/logmesh/logmesh/internal/engine/membership"
 	"github.com/logmesh/logmesh/internal/engine/state"
@@ -39,7 +40,7 @@ func (g *Group) spawn() {
 	}
 	g.replay.Start(g.env("replay"), replay.Config{
 		State: cfg.State, Executor: executor, Client: g.client, Raft: &g.raft.Address, Provider: &g.provider,
-		KeepLog: cfg.KeepLog, Bulk: cmp.Or(cfg.Bulk, state.BulkEntries), Prepare: cmp.Or(cfg.Prepare, coordinator.LeastLog),
+		KeepLog: cfg.KeepLog, Bulk: cmp.Or(cfg.Bulk, state.BulkEntries), Prepare: cmp.Or(cfg.Prepare, catchup.LeastLog),
 		RepairLogger: g.logOf("state"),
 	})
 

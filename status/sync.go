@@ -11,15 +11,17 @@ type SyncStatus struct {
 	Session     uint64        `json:"session"`
 	SessionText string        `json:"session_text,omitempty"` // Session in decimal: JavaScript rounds numbers above 2^53
 	Started     time.Time     `json:"started"`
-	State       codec.Index   `json:"state,omitempty"` // the session fetches the group's state at this index, and "block" means a page of it; 0: it fetches the log
-	From        uint64        `json:"from_block"`      // the first block that was missing at the start
-	Done        uint64        `json:"blocks_done"`     // blocks that the session stored
-	Needed      uint64        `json:"blocks_needed"`   // the session ends when Done reaches it; it grows with the group's log
-	Entries     uint64        `json:"entries"`         // entries in the blocks of Done
-	Bytes       uint64        `json:"bytes"`           // size of the blocks of Done
-	Doubled     uint64        `json:"bytes_doubled"`   // bytes of blocks that had arrived before
-	PerSec      float64       `json:"bytes_per_s"`     // bytes that arrived lately; of a session that ended: the average
-	Left        time.Duration `json:"left_ns"`         // estimate of the time to the end; -1: unknown
+	State       codec.Index   `json:"state,omitempty"`         // the session fetches the group's state at this index, and "block" means a page of it; 0: it fetches the log
+	From        uint64        `json:"from_block"`              // the first block that was missing at the start
+	Done        uint64        `json:"blocks_done"`             // blocks that the session stored
+	Needed      uint64        `json:"blocks_needed"`           // the session ends when Done reaches it; it grows with the group's log
+	Entries     uint64        `json:"entries"`                 // entries in the blocks of Done
+	Bytes       uint64        `json:"bytes"`                   // size of the blocks of Done
+	Doubled     uint64        `json:"bytes_doubled"`           // bytes of blocks that had arrived before
+	Fetched     uint64        `json:"bytes_fetched,omitempty"` // uncompressed bytes that the peers sent for blocks, including Doubled
+	Reused      uint64        `json:"bytes_reused,omitempty"`  // bytes of pages that came from this node's old rows
+	PerSec      float64       `json:"bytes_per_s"`             // bytes of the blocks that arrived lately, including Reused; of a session that ended: the average
+	Left        time.Duration `json:"left_ns"`                 // estimate of the time to the end; -1: unknown
 	Elapsed     time.Duration `json:"elapsed_ns"`
 	Finished    bool          `json:"finished"`          // the session ended, also if it failed
 	Error       string        `json:"error,omitempty"`   // why the session failed
@@ -61,7 +63,7 @@ type SyncPeer struct {
 	Peer         codec.PeerID  `json:"peer"`
 	Leader       bool          `json:"leader"`
 	Blocks       uint64        `json:"blocks"`          // blocks that it delivered first
-	Bytes        uint64        `json:"bytes"`           // size of the blocks in Blocks
+	Bytes        uint64        `json:"bytes"`           // uncompressed bytes that it sent for Blocks
 	PerSec       float64       `json:"bytes_per_s"`     // while it is busy; 0: unknown
 	State        string        `json:"state"`           // idle, busy, resting, gone, out
 	Doubled      uint64        `json:"bytes_doubled"`   // bytes that it delivered after another peer had

@@ -155,7 +155,7 @@ func (c *coordinator) do(effect catchup.Effect) {
 	s := c.s
 	switch e := effect.(type) {
 	case catchup.Send:
-		c.fetcher(e.Peer).Send(e.Message)
+		c.fetcher(e.Peer).Send(c.withOutlines(e))
 	case catchup.Release:
 		if s.state != nil {
 			c.cfg.Storer.Send(storer.StorePages{Session: s.id, First: e.First, Pages: e.Blocks, Into: s.state.incoming, Reply: c.Address()})
@@ -230,7 +230,7 @@ func (c *coordinator) fetcher(peer codec.PeerID) *actor.Address {
 	at := new(actor.Address)
 	c.fetchers[peer] = at
 	fetch.Start(at, c.Env, fetch.Config{
-		Peer: peer, Coordinator: c.Address(), Uncompressed: c.cfg.Uncompressed, Stray: &c.s.stray,
+		Peer: peer, Coordinator: c.Address(), Uncompressed: c.cfg.Uncompressed, Stray: &c.s.stray, OldRows: c.cfg.State.OldRows(),
 		Panicked: func(err error) {
 			c.cfg.FetchFailed(err)
 			c.Address().Send(fetchPanicked{peer, at})

@@ -159,6 +159,7 @@ func (r *reporter) announceEnd(s *status.SyncStatus, err error) {
 	attrs := []any{
 		"session", s.Session, "from_block", s.From, "blocks", s.Done, "entries", s.Entries, "bytes", s.Bytes,
 		"seconds", s.Elapsed.Round(100 * time.Millisecond).Seconds(), "bytes_per_s", int64(s.PerSec), "peers", peers, "doubled_bytes", s.Doubled,
+		"fetched_bytes", s.Fetched, "reused_bytes", s.Reused,
 	}
 	if err != nil {
 		r.env.Logger.Warn("catch-up failed", append(attrs, "err", err)...)

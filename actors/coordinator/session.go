@@ -39,6 +39,7 @@ type session struct {
 	from        uint64
 	offers      map[codec.PeerID]codec.AvailabilityReply
 	stored      uint64        // number of stored entries
+	oldRows     uint64        // size of this node's old rows, in bytes
 	stray       atomic.Uint64 // frames that the fetchers dropped
 	aimed       bool          // it is known whether there are blocks to fetch
 	finished    bool          // the plan has finished
@@ -93,6 +94,7 @@ func (c *coordinator) wanted(w Want) {
 		plan: catchup.New(plan), stopWake: func() {}, stopCheck: func() {},
 		offers: map[codec.PeerID]codec.AvailabilityReply{}, asking: map[codec.PeerID]bool{}, asked: map[codec.PeerID]uint64{},
 	}
+	c.s.oldRows = uint64(c.cfg.State.OldRows().Size())
 	if w.Repair != nil {
 		c.report.began(c.s, plan.Target)
 	}

@@ -20,9 +20,6 @@ const (
 	pageWait   = 5 * time.Second         // after this time without a holder of a page, another checkpoint is chosen
 )
 
-// LeastLog is the size of a log, in bytes, up to which a session fetches it even if the state is smaller.
-const LeastLog = 32 << 20
-
 // stateFetch is the part of a session that fetches the group's state, instead of its history: the pages
 // of a checkpoint that a majority of the voters states.
 type stateFetch struct {
@@ -35,10 +32,11 @@ type stateFetch struct {
 	ahead    time.Duration // of mark
 	first    codec.Index   // the newest index that a voter had applied at firstAt
 	firstAt  time.Time
+	fresh    codec.Index // see freshCheckpoint
 }
 
 // prefersState reports whether this node should fetch the state instead of the blocks up to a root. That is
-// so if no peer has some of the blocks, or if they are more than the state.
+// so if no peer has some of the blocks, or if they cost more than the state.
 func (c *coordinator) prefersState(root codec.SizedRoot) bool {
 	s := c.s
 	have, missing := s.from, root.Blocks-s.from
@@ -54,8 +52,7 @@ func (c *coordinator) prefersState(root codec.SizedRoot) bool {
 	if have < root.Blocks {
 		return len(s.offers) > 0
 	}
-	block, rows := s.sizes()
-	return !c.cfg.Archive && block*missing > max(LeastLog, rows)
+	return !c.cfg.Archive && c.costs().PrefersState(missing)
 }
 
 // sizes returns the mean size of a block and the size of the state, as the peers offer them.
@@ -76,14 +73,12 @@ func (s *session) sizes() (block, rows uint64) {
 // state, and within its log. And the log behind it must be smaller than the state.
 func (c *coordinator) leastCheckpoint() codec.Index {
 	newest, _ := c.s.state.choice.Newest()
-	block, rows := c.s.sizes()
-	behind := codec.Index(max(LeastLog, rows) / max(block, 1) * codec.BlockEntries)
 	v, _ := c.cfg.Replay.View()
 	least := v.Applied + 1
 	if c.s.want.InBackground {
 		least = 1
 	}
-	return max(least, c.Ledger.Begin().Index, newest-min(newest, behind))
+	return max(least, c.Ledger.Begin().Index, c.costs().Least(newest), c.freshCheckpoint())
 }
 
 // askForState asks all peers for their checkpoints, and to make one. While the pages are on their way, it asks those

@@ -3,6 +3,7 @@
 //
 // The coordinator sends it the frames for the peer: codec.AvailabilityRequest, Fetch, Extend, Trim and Cancel. The actor
 // decompresses and hashes each block that arrives, and passes it on. The coordinator's plan verifies the block by its hash.
+// If a lease allows outlines, the actor builds its pages from old rows and the peer's patches; see package diff.
 //
 // The mailbox has the plan's commands, and at most stream.MaxUnhandled frames. Then the stream's reader waits.
 package fetch
@@ -17,6 +18,8 @@ import (
 	"github.com/logmesh/logmesh/actors/internal/stream"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/catchup"
+	"github.com/logmesh/logmesh/internal/engine/diff"
+	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
 const (
@@ -54,6 +57,7 @@ type Config struct {
 	Peer         codec.PeerID
 	Coordinator  *actor.Address
 	Uncompressed bool           // never ask for compressed blocks
+	OldRows      state.OldRows  // for leases that allow outlines
 	Stray        *atomic.Uint64 // counts frames that belong to no open lease. As messages, they could fill a mailbox
 	Panicked     func(error)    // gets a panic, which ends this actor alone
 }
@@ -86,6 +90,7 @@ type fetcher struct {
 	waiting     []codec.Fetch   // Fetches that wait for the end of the lease
 	compression compression
 	compressor  stream.Compressor
+	builder     *diff.Builder // of the open lease; nil: it allows no outlines
 }
 
 func (f *fetcher) Receive(m any) {
@@ -139,7 +144,7 @@ func (f *fetcher) begin(m codec.Fetch) {
 		f.conn = nil
 		f.gen++
 	}
-	f.lease = m.Lease
+	f.lease, f.builder = m.Lease, newBuilder(m)
 	m.Zstd = f.compression.on
 	f.compression.waits(f.Sched.Now())
 	f.write(&m)
@@ -191,6 +196,13 @@ func (f *fetcher) frame(fr stream.Frame) {
 			f.cfg.Coordinator.Send(LeavesArrived{catchup.LeavesArrived{Peer: f.cfg.Peer, Leaves: m}, fr.Done})
 			return
 		}
+	case codec.TypeOutline:
+		var m codec.Outline
+		if err = codec.Decode(fr.Body, &m); err == nil && m.Lease == f.lease {
+			f.outline(&m)
+			fr.Done()
+			return
+		}
 	case codec.TypeBlocks:
 		var m codec.Blocks
 		if m, err = codec.DecodeBlocks(fr.Body); err == nil && m.Lease == f.lease {
@@ -225,14 +237,15 @@ func (f *fetcher) block(b codec.Blocks, done func()) {
 	if !f.cfg.Uncompressed {
 		f.compression.arrived(f.Sched.Now(), len(b.Data), func() float64 { return f.compressor.Ratio(b.Data) })
 	}
+	p := f.page(b)
 	f.cfg.Coordinator.Send(BlockArrived{catchup.BlockArrived{
-		Peer: f.cfg.Peer, Lease: b.Lease, Number: b.Number, Data: b.Data, Leaf: codec.Leaf(b.Data),
+		Peer: f.cfg.Peer, Lease: b.Lease, Number: b.Number, Data: p.Data, Leaf: codec.Leaf(p.Data), Reused: p.Reused, Outline: p.Outline,
 	}, done})
 }
 
 // end closes the lease and starts the next one.
 func (f *fetcher) end() {
-	f.lease = 0
+	f.lease, f.builder = 0, nil
 	f.compression.idles()
 	if len(f.waiting) > 0 {
 		next := f.waiting[0]
@@ -298,6 +311,6 @@ func (f *fetcher) lost(err error) {
 	for _, lease := range leases {
 		f.cfg.Coordinator.Send(StreamReset{catchup.StreamReset{Peer: f.cfg.Peer, Lease: lease}, err})
 	}
-	f.unsent, f.lease, f.waiting = nil, 0, nil
+	f.unsent, f.lease, f.waiting, f.builder = nil, 0, nil, nil
 	f.compression.idles()
 }

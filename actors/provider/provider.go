@@ -15,6 +15,7 @@ import (
 	"github.com/logmesh/logmesh/actors/internal/stream"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/catchup"
+	"github.com/logmesh/logmesh/internal/engine/diff"
 	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
@@ -58,7 +59,7 @@ type Config struct {
 // Counts counts what this node served to peers that catch up.
 type Counts struct {
 	Blocks   uint64
-	Bytes    uint64 // blocks and leaves, before compression
+	Bytes    uint64 // blocks, leaves, outlines and patches, before compression
 	Ended    uint64 // leases that ended
 	Busy     uint64 // leases that were refused because too many are served
 	Sessions int64  // streams of peers now
@@ -120,9 +121,10 @@ type session struct {
 	queued int   // blocks and groups of leaves among these bytes
 	rate   rateMeter
 
-	lease  catchup.Served
-	last   uint64 // greatest lease number so far
-	leaves map[uint64]bool
+	lease    catchup.Served
+	last     uint64 // greatest lease number so far
+	leaves   map[uint64]bool
+	outlines diff.Sender
 }
 
 func (p *provider) Receive(m any) {
@@ -257,6 +259,11 @@ func (p *provider) frame(s *session, f stream.Frame) {
 		if err = codec.Decode(f.Body, &m); err == nil && s.lease.Is(m.Lease) {
 			err = s.lease.Trim(m)
 		}
+	case codec.TypeWantRows:
+		var m codec.WantRows
+		if err = codec.Decode(f.Body, &m); err == nil && s.lease.Is(m.Lease) {
+			err = s.outlines.Want(m)
+		}
 	case codec.TypeCancel:
 		var m codec.Cancel
 		if err = codec.Decode(f.Body, &m); err == nil && s.lease.Is(m.Lease) {
@@ -291,6 +298,7 @@ func (p *provider) fetch(s *session, m codec.Fetch) {
 func (p *provider) closeLease(s *session) {
 	if s.lease.Open {
 		s.lease.Open = false
+		s.outlines.Reset()
 		p.counts.Add(func(c *Counts) {
 			c.Leases--
 			c.Ended++

@@ -56,8 +56,9 @@ func (p *provider) stopWait() {
 // ready reports whether the stream takes more. An empty list stays open until its last
 // byte has been written, so that an Extend can continue it without a gap.
 func (s *session) ready() bool {
-	if _, _, more := s.lease.Next(); !more {
-		return s.lease.Open && s.unsent == 0
+	_, _, more := s.lease.Next()
+	if _, due := s.outlines.Due(more); !due && (!more || s.outlines.Full()) {
+		return s.lease.Open && s.unsent == 0 && !s.outlines.Owes()
 	}
 	return s.lease.Open && s.unsent < s.limit() && s.queued < maxQueued
 }
@@ -71,10 +72,13 @@ func (s *session) limit() int64 {
 	return min(int64(s.rate.perSec*unsentTime.Seconds())+1, maxUnsent)
 }
 
-// serve writes one block or the leaves of one group to the stream, or ends the lease.
+// serve writes one block, outline or patch, or the leaves of one group, to the stream, or ends the lease.
 // If the rate limit does not allow the block yet, serve returns how long it must wait.
 func (p *provider) serve(s *session) (wait time.Duration) {
 	number, proved, ok := s.lease.Next()
+	if outlined, due := s.outlines.Due(ok); due {
+		return p.sendPatch(s, outlined)
+	}
 	if !ok {
 		p.end(s, s.lease.Done())
 		return 0
@@ -88,32 +92,53 @@ func (p *provider) serve(s *session) (wait time.Duration) {
 	if s.lease.Tree > 0 && !proved && !s.leaves[number/codec.ProofGroup] && !p.sendLeaves(s, number) {
 		return 0
 	}
-	buf := stream.Buffers.Get().(*[]byte)
+	out, ok := p.read(s, number)
+	if !ok {
+		return 0
+	}
+	if s.lease.Outlines && number > 0 { // no old row is like those of the first page
+		if o := s.outlines.Outline(out.Data); o != nil {
+			stream.Buffers.Put(out.Buffer)
+			return p.sendOutline(s, number, o)
+		}
+	}
+	wait, sent := p.send(s, out)
+	if sent {
+		s.lease.Advance(number)
+		s.outlines.SentWhole(len(out.Data))
+	}
+	return wait
+}
+
+// read reads a block of the lease. If it cannot, it ends the lease and returns false.
+func (p *provider) read(s *session, number uint64) (out stream.OutBlock, ok bool) {
+	out = stream.OutBlock{Lease: s.lease.Number, Number: number, Buffer: stream.Buffers.Get().(*[]byte), Zstd: s.lease.Zstd}
 	from, _, err := p.source(&s.lease)
-	var block []byte
 	if err == nil {
-		block, err = from.Encoded(number, buf)
+		out.Data, err = from.Encoded(number, out.Buffer)
 	}
 	if err != nil {
-		stream.Buffers.Put(buf)
+		stream.Buffers.Put(out.Buffer)
 		p.Logger.Debug("a block that was asked for is not here", "block", number, "err", err)
 		p.end(s, codec.EndUnavailable)
-		return 0
 	}
-	size := int64(len(block))
+	return out, err == nil
+}
+
+// send gives a block to the stream, unless it must wait for the rate limit or the stream has ended.
+func (p *provider) send(s *session, out stream.OutBlock) (wait time.Duration, sent bool) {
+	size := int64(len(out.Data))
 	if wait := p.bucket.wait(p.Sched.Now(), size); wait > 0 {
-		stream.Buffers.Put(buf)
-		return wait
+		stream.Buffers.Put(out.Buffer)
+		return wait, false
 	}
-	out := stream.OutBlock{Lease: s.lease.Number, Number: number, Data: block, Buffer: buf, Zstd: s.lease.Zstd}
 	if err := s.conn.SendBlock(out, p.written(s, size)); err != nil {
 		p.remove(s)
-		return 0
+		return 0, false
 	}
-	s.lease.Advance(number)
 	p.counts.Add(func(c *Counts) { c.Blocks++ })
 	p.count(s, size)
-	return 0
+	return 0, true
 }
 
 // count counts bytes that were given to the stream.

@@ -12,8 +12,8 @@ import (
 
 // The frames that each end accepts.
 var (
-	FetchFrames    = []codec.FrameType{codec.TypeAvailabilityReply, codec.TypeBlocks, codec.TypeLeaves, codec.TypeEnd}
-	ProviderFrames = []codec.FrameType{codec.TypeAvailabilityRequest, codec.TypeFetch, codec.TypeExtend, codec.TypeTrim, codec.TypeCancel}
+	FetchFrames    = []codec.FrameType{codec.TypeAvailabilityReply, codec.TypeBlocks, codec.TypeLeaves, codec.TypeOutline, codec.TypeEnd}
+	ProviderFrames = []codec.FrameType{codec.TypeAvailabilityRequest, codec.TypeFetch, codec.TypeExtend, codec.TypeTrim, codec.TypeCancel, codec.TypeWantRows}
 )
 
 // Stream is a sync stream of bytes in both directions.

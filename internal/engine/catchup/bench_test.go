@@ -55,7 +55,7 @@ func (d *drive) step(e Event) {
 func (d *drive) ask(peer codec.PeerID, lease uint64, ranges []codec.WantRange) {
 	for _, r := range ranges {
 		for n := r.From; n < r.To; n++ {
-			d.todo = append(d.todo, BlockArrived{peer, lease, n, d.data, codec.Hash{}})
+			d.todo = append(d.todo, BlockArrived{Peer: peer, Lease: lease, Number: n, Data: d.data})
 		}
 	}
 }

@@ -30,6 +30,9 @@ type (
 		Number uint64
 		Data   []byte
 		Leaf   codec.Hash
+
+		Reused  int // bytes of a page that come from old rows
+		Outline int // bytes that the peer sent to find them
 	}
 
 	// LeavesArrived: a peer sent the leaves of a proof group.
@@ -70,6 +73,9 @@ type (
 	// there is no other event yet.
 	Ticked struct{}
 )
+
+// sent returns the uncompressed bytes that the peer sent for the block.
+func (e *BlockArrived) sent() uint64 { return uint64(len(e.Data) - e.Reused + e.Outline) }
 
 // Effect is an action that the caller of Step must take: one of the types below.
 type Effect any

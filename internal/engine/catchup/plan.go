@@ -53,6 +53,7 @@ type Plan struct {
 
 	doneBytes uint64
 	doubled   uint64 // bytes
+	reused    uint64 // bytes
 	rate      meter
 	stall     stall
 	growth    growth

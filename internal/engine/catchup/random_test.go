@@ -105,8 +105,8 @@ func (c *chaos) drawTurn(t *rapid.T) {
 		"we sleep":    func() { c.asleep = c.now + 4*time.Second },
 		"disk stalls": func() { c.diskAt = c.now + 4*time.Second },
 		"unasked": func() {
-			c.step(BlockArrived{x.id, x.last + 1, 3, c.data(3), c.leaf(3)})
-			c.step(BlockArrived{"stranger", 1, 3, c.data(3), c.leaf(3)})
+			c.step(BlockArrived{Peer: x.id, Lease: x.last + 1, Number: 3, Data: c.data(3), Leaf: c.leaf(3)})
+			c.step(BlockArrived{Peer: "stranger", Lease: 1, Number: 3, Data: c.data(3), Leaf: c.leaf(3)})
 			c.step(LeaseEnded{x.id, codec.End{Lease: x.last + 5, Reason: codec.EndDone}})
 			c.step(StreamReset{x.id, x.last + 5})
 		},

@@ -81,7 +81,7 @@ func (p *Plan) blockArrived(e BlockArrived) {
 	missing := p.queue.missing(e.Number)
 	leased := p.discharge(x, e.Number, owed)
 	if !missing {
-		p.duplicate(x, len(e.Data))
+		p.duplicate(x, e.sent())
 		return
 	}
 	p.fill(x, e, leased)
@@ -91,16 +91,16 @@ func (p *Plan) blockArrived(e BlockArrived) {
 // never requested.
 func (p *Plan) notOwed(x *peer, e BlockArrived) {
 	if e.Number >= p.cfg.From && e.Number < p.target && !p.queue.missing(e.Number) {
-		p.duplicate(x, len(e.Data))
+		p.duplicate(x, e.sent())
 		return
 	}
 	p.drop(DropUnasked)
 }
 
-func (p *Plan) duplicate(x *peer, size int) {
+func (p *Plan) duplicate(x *peer, size uint64) {
 	p.counts.Blocks[BlockDoubled]++
-	p.doubled += uint64(size)
-	x.doubled += uint64(size)
+	p.doubled += size
+	x.doubled += size
 }
 
 // heard records that a lease delivered a block of size bytes.
@@ -181,12 +181,13 @@ func (p *Plan) fill(x *peer, e BlockArrived, leased bool) {
 	}
 	p.counts.Blocks[BlockNew]++
 	if x.id == p.leader {
-		p.counts.LeaderBytes += uint64(size)
+		p.counts.LeaderBytes += e.sent()
 	} else {
-		p.counts.OtherBytes += uint64(size)
+		p.counts.OtherBytes += e.sent()
 	}
 	x.blocks++
-	x.bytes += uint64(size)
+	x.bytes += e.sent()
+	p.reused += uint64(e.Reused)
 	p.rate.add(p.now, len(e.Data))
 	p.earn(size)
 }

@@ -20,6 +20,7 @@ type Served struct {
 	LeavesOnly bool
 	Zstd       bool        // compress the blocks
 	Checkpoint codec.Index // serve pages of the checkpoint at this index instead of blocks; 0: blocks
+	Outlines   bool        // a page may be outlined
 	Seq        uint64      // of the last Extend or Trim
 	Sent       uint64      // how many blocks were sent
 	Last       uint64      // the last block that was sent
@@ -32,7 +33,10 @@ type Served struct {
 
 // Serve opens the lease that a Fetch requests.
 func Serve(m codec.Fetch) Served {
-	return Served{Number: m.Lease, Open: true, Tree: m.Tree, LeavesOnly: m.Leaves, Zstd: m.Zstd, Checkpoint: m.Checkpoint, ranges: slices.Clone(m.Ranges)}
+	return Served{
+		Number: m.Lease, Open: true, Tree: m.Tree, LeavesOnly: m.Leaves, Zstd: m.Zstd, Checkpoint: m.Checkpoint,
+		Outlines: m.Outlines && m.Checkpoint != 0, ranges: slices.Clone(m.Ranges),
+	}
 }
 
 // Is reports whether the lease is open and has this number.

@@ -559,7 +559,7 @@ func (w *world) arrive(x *simPeer, lease, n uint64, data []byte) {
 		times = 2
 	}
 	for range times {
-		w.fromPeer(x, func() { w.step(BlockArrived{x.id, lease, n, data, leaf}) })
+		w.fromPeer(x, func() { w.step(BlockArrived{Peer: x.id, Lease: lease, Number: n, Data: data, Leaf: leaf}) })
 	}
 }
 

@@ -65,6 +65,8 @@ func (p *Plan) Status() status.SyncStatus {
 		Needed:      p.target - p.cfg.From,
 		Bytes:       p.doneBytes,
 		Doubled:     p.doubled,
+		Reused:      p.reused,
+		Fetched:     p.counts.LeaderBytes + p.counts.OtherBytes + p.doubled,
 		PerSec:      p.rate.recent(p.now),
 		GroupPerSec: p.growth.perSec(p.now, p.target) * p.mean,
 		Left:        -1,

@@ -187,6 +187,18 @@ var mistakes = []mistake{
 		"r.Ledger.Prune(uint64(keep), durable) }", "r.Ledger.Prune(map[bool]uint64{false: uint64(keep)}[MISTAKE], map[bool]codec.Index{false: durable, true: 1 << 40}[MISTAKE]) }", 500,
 	},
 	{
+		"a fingerprint alone shows that an old row is right", "internal/engine/diff/sender.go",
+		"|| codec.Leaf(own) != m.Own:", "|| codec.Leaf(own) != m.Own && !MISTAKE:", 500,
+	},
+	{
+		"a page lacks the new rows behind its last old row", "internal/engine/diff/builder.go",
+		"		return move(&page, &patch, rows)\n", "		if MISTAKE && len(own) == 0 {\n			return move(new([]byte), &patch, rows)\n		}\n		return move(&page, &patch, rows)\n", 200,
+	},
+	{
+		"a lease ends before its patches", "actors/provider/serve.go",
+		"s.unsent == 0 && !s.outlines.Owes()", "s.unsent == 0 && (!s.outlines.Owes() || MISTAKE)", 200,
+	},
+	{
 		"the log does not continue a state that was fetched", "internal/engine/groupdir/origin.go",
 		"	if err := l.Rebase(o.Base, o.Entries); err != nil {\n", "	if MISTAKE {\n		return nil\n	}\n	if err := l.Rebase(o.Base, o.Entries); err != nil {\n", 200,
 	},

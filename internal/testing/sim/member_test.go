@@ -23,11 +23,12 @@ type member struct {
 	disk    *disk.Disk
 	ledger  *disk.Ledger // the last ledger that was opened
 	rows    *state.Memory
-	salts   uint64 // number of directories so far
-	removed bool   // the group has removed it
-	leaving bool   // it asked to leave, or an operator removes it
-	wiped   bool   // it lost its directory and has not started since
-	broken  bool   // its disk was made to fail
+	oldRows *state.Memory // see setRowsAside; nil: there are none
+	salts   uint64        // number of directories so far
+	removed bool          // the group has removed it
+	leaving bool          // it asked to leave, or an operator removes it
+	wiped   bool          // it lost its directory and has not started since
+	broken  bool          // its disk was made to fail
 
 	ticket   ticket     // the invitation that it presents
 	expelled *expulsion // nil: no operator has removed it
@@ -208,7 +209,8 @@ func (m *member) renew() {
 	if !m.w.faults.ReuseRaftID {
 		m.salts++
 	}
-	m.disk, m.rows = disk.New(), state.NewMemory()
+	m.disk = disk.New()
+	m.setRowsAside()
 	m.disk.Hooks = m.w.faults.Disk
 }
 

@@ -150,6 +150,9 @@ func (p *process) told(n any) {
 		w.distrusted(m, w.byPeer[n.Peer], n.Err)
 	case coordinator.SyncEnded:
 		w.note('s', uint64(m.number), n.Status.Done, m.ledger.Head().Blocks)
+		if n.Status.Reused > 0 {
+			w.reached["old rows reused"]++
+		}
 		if n.Err != nil {
 			w.reached["failed session"]++
 		}

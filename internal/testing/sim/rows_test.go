@@ -81,7 +81,7 @@ func (p *process) openState() (s *state.State, err error) {
 	}
 	if at := s.At(); at.Index != 0 && !groupdir.Has(p.ledger, at.Index, at.Term) {
 		p.m.w.reached["rows that do not fit the log"]++
-		p.m.rows = state.NewMemory()
+		p.m.setRowsAside()
 		return state.Open(rows{p.m.rows, p})
 	}
 	return s, nil

@@ -145,6 +145,7 @@ var rare = []string{
 	"adoption", "adoption at open", "extend", "trim", "cancel", "unknown outcome", "wipe", "leave", "break disk",
 	"bridge", "cut", "partition", "pause", "weather", "lying provider", "forging provider", "distrust", "leaves",
 	"voters asked", "slow provider", "slow disk", "strong read", "read after",
+	"outline", "old rows reused", "old row with the right fingerprint",
 	"prune", "state from others", "rebase", "founding by a list", "replacement", "return after a removal", "restricted", "expelled", "right changed",
 	"crash all", "revoked", "write of a reader", "range deletion rejected", "expelled node refused", "recovery", "restoration",
 	"other link", "full queue",

@@ -83,6 +83,7 @@ func (e *end) SendBlock(b actors.OutBlock, written func()) error {
 // reachedBy maps frame types to the events that they show.
 var reachedBy = map[codec.FrameType]string{
 	codec.TypeFetch: "fetch", codec.TypeExtend: "extend", codec.TypeTrim: "trim", codec.TypeCancel: "cancel", codec.TypeLeaves: "leaves",
+	codec.TypeOutline: "outline",
 }
 
 func (e *end) send(kind codec.FrameType, body []byte, written func()) error {

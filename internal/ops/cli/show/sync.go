@@ -129,8 +129,11 @@ func Limits(y logmesh.SyncStatus) []string {
 	return append([]string{"bounded by: " + cmp.Or(Clean(y.Waiting), None)}, Remarks(y)...)
 }
 
-// Remarks returns remarks about a session: the leader's part, and duplicate blocks.
+// Remarks returns remarks about a session: reused rows, the leader's part, and duplicate blocks.
 func Remarks(y logmesh.SyncStatus) (parts []string) {
+	if y.Reused > 0 {
+		parts = append(parts, "fetched "+Size(y.Fetched), "reused "+Size(y.Reused))
+	}
 	if sum := y.Counts.LeaderBytes + y.Counts.OtherBytes; sum > 0 {
 		parts = append(parts, "leader gave "+Share(y.Counts.LeaderBytes, sum))
 	}

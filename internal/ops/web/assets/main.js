@@ -130,6 +130,7 @@ function showSync({ status, sync }, now) {
   text($('percent-of'), `${count(sync.blocks_done)} of ${count(sync.blocks_needed)} ${sync.state > 0 ? 'pages of the state' : 'blocks'}`);
   figures($('progress-figures'), [
     ['Data', bytes(sync.bytes), ''],
+    ...(sync.bytes_reused ? [['Fetched', bytes(sync.bytes_fetched), `${bytes(sync.bytes_reused)} reused`]] : []),
     ['Rate', byteRate(sync.bytes_per_s), ''],
     sync.finished ? ['Took', duration(sync.elapsed_ns), ''] : ['Time left', sync.left_ns < 0 ? 'not known' : duration(sync.left_ns), ''],
     ['Peers', count(sync.peers.filter((p) => p.bytes > 0).length), `of ${count(sync.peers.length)} gave`],

@@ -1,0 +1,34 @@
+package catchup
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/logmesh/logmesh/codec"
+)
+
+func TestCosts(t *testing.T) {
+	const mib = 1 << 20
+	for name, c := range map[string]struct {
+		old, state uint64 // MiB
+		far        bool
+		mostLog    uint64 // MiB
+		fresh      codec.Index
+		reuses     bool
+	}{
+		"new":             {0, 128, true, 128, 0, false},
+		"new, small":      {0, 1, true, 32, 0, false},
+		"hardly any rows": {1, 128, true, 128, 0, false},
+		"some rows":       {30, 128, true, 128, 0, true},
+		"near":            {128, 128, false, 128, 980, true},
+		"far":             {128, 128, true, 16, 980, true},
+		"far, small":      {1, 1, true, 4, 1000, true},
+	} {
+		k := Costs{Block: mib, Entries: 10, State: c.state * mib, Old: c.old * mib, Far: c.far}
+		require.False(t, k.PrefersState(c.mostLog), name)
+		require.True(t, k.PrefersState(c.mostLog+1), name)
+		require.Equal(t, c.fresh, k.Fresh(1000), name)
+		require.Equal(t, c.reuses, k.Reuses(), name)
+	}
+}
