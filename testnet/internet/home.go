@@ -34,7 +34,6 @@ type Home struct {
 	Kind   Kind
 
 	stack Stack
-	link  int
 	hosts int
 }
 
@@ -68,8 +67,8 @@ func (in *Internet) Home(name string, kind Kind, stack Stack) (*Home, error) {
 		return nil, fmt.Errorf("there is no router %q; the kinds are %v", kind, Kinds)
 	}
 	h := &Home{Router: &Host{Name: name, in: in}, Kind: kind, stack: stack}
-	var err error
-	if h.link, err = in.connect(h.Router, stack, forwarding...); err != nil {
+	err := in.connect(h.Router, stack, forwarding...)
+	if err != nil {
 		return nil, err
 	}
 	options, firewall, filter := "", "iifname wan ct state != { established, related } drop", ""
@@ -86,8 +85,8 @@ func (in *Internet) Home(name string, kind Kind, stack Stack) (*Home, error) {
 		lan = append(lan, "addr add 192.168.1.1/24 dev lan")
 	}
 	if stack&IPv6 != 0 {
-		lan = append(lan, fmt.Sprintf("addr add 2a00:%d:1::1/64 dev lan nodad", h.link))
-		err = in.core.ip(fmt.Sprintf("route add 2a00:%d:1::/64 via %s", h.link, h.Router.V6))
+		lan = append(lan, fmt.Sprintf("addr add 2a00:%d:1::1/64 dev lan nodad", h.Router.link))
+		err = in.core.ip(fmt.Sprintf("route add 2a00:%d:1::/64 via %s", h.Router.link, h.Router.V6))
 	}
 	err = errors.Join(err, h.Router.ip(lan...), h.Router.run(fmt.Sprintf(rules, options, firewall, filter), "nft", "-f", "-"),
 		h.Router.set("netfilter/nf_conntrack_tcp_loose=0")) // a forgotten connection does not come back
@@ -116,8 +115,8 @@ func (h *Home) Host(name string) (*Host, error) {
 		commands = append(commands, fmt.Sprintf("addr add %s/24 dev wan", host.V4), "route add default via 192.168.1.1")
 	}
 	if h.stack&IPv6 != 0 {
-		host.V6 = address("2a00:%d:1::%d", h.link, n)
-		commands = append(commands, fmt.Sprintf("addr add %s/64 dev wan nodad", host.V6), fmt.Sprintf("route add ::/0 via 2a00:%d:1::1", h.link))
+		host.V6 = address("2a00:%d:1::%d", h.Router.link, n)
+		commands = append(commands, fmt.Sprintf("addr add %s/64 dev wan nodad", host.V6), fmt.Sprintf("route add ::/0 via 2a00:%d:1::1", h.Router.link))
 	}
 	return host, host.ip(commands...)
 }
@@ -127,17 +126,10 @@ func (h *Home) Forget() error { return h.Router.run("", "conntrack", "--flush") 
 
 // Renumber gives the router another public IPv4 address, and makes it forget. Packets to the former address vanish.
 func (h *Home) Renumber() error {
-	old := h.Router.V4
-	if !old.IsValid() {
-		return fmt.Errorf("%s has no IPv4 address to change", h.Router.Name)
+	if err := h.Router.Renumber(); err != nil {
+		return err
 	}
-	next := address("11.0.%d.%d", h.link, 2+(int(old.As4()[3])-1)%250)
-	h.Router.V4 = next
-	return errors.Join(
-		h.Router.in.core.ip("route del "+old.String(), fmt.Sprintf("route add %s dev link%d", next, h.link)),
-		h.Router.ip(fmt.Sprintf("addr del %s/24 dev wan", old), fmt.Sprintf("addr add %s/24 dev wan", next),
-			fmt.Sprintf("route replace default via 11.0.%d.1", h.link)),
-		h.Forget())
+	return h.Forget()
 }
 
 // BlockUDP makes the router drop all UDP between the home and the internet, or ends that.

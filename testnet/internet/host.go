@@ -2,7 +2,7 @@ package internet
 
 import (
 	"bytes"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -30,15 +30,16 @@ type Host struct {
 	V4, V6 netip.Addr
 	Home   *Home // nil: the host is public
 
-	in *Internet
+	in           *Internet
+	link         int // number of its link to the internet; 0: it has none, or another process has added it
+	routeOptions string
 }
 
 // Public adds a host with public addresses and no firewall. A name has up to 20 lower-case letters, digits and
 // hyphens, and is used once in an internet.
 func (in *Internet) Public(name string, stack Stack) (*Host, error) {
 	h := &Host{Name: name, in: in}
-	_, err := in.connect(h, stack)
-	return h, err
+	return h, in.connect(h, stack)
 }
 
 // Find returns a host that another process has added, or nil. Its addresses and its home are not filled in.
@@ -49,28 +50,30 @@ func (in *Internet) Find(name string) *Host {
 	return nil
 }
 
-// connect creates a host, links its device wan to the core, and returns the number of the link.
+// connect creates a host, and links its device wan to the core.
 // Link N has 11.0.N.0/24 and 2a00:N::/32.
-func (in *Internet) connect(h *Host, stack Stack, settings ...string) (link int, err error) {
+func (in *Internet) connect(h *Host, stack Stack, settings ...string) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	links, err := in.core.Command("ip", "-oneline", "link", "show", "type", "veth").Output()
 	if err != nil {
-		return 0, fmt.Errorf("list the links of the internet: %w", err)
+		return fmt.Errorf("list the links of the internet: %w", err)
 	}
-	if link = 1 + bytes.Count(links, []byte("\n")); link > 250 {
-		return 0, fmt.Errorf("no room for %s: an internet has 250 public hosts and homes at most", h.Name)
+	link := 1 + bytes.Count(links, []byte("\n"))
+	if link > maxLinks {
+		return fmt.Errorf("no room for %s: an internet has %d public hosts and homes at most", h.Name, maxLinks)
 	}
 	if err := h.create(stack, settings...); err != nil {
-		return 0, err
+		return err
 	}
+	h.link = link
 	core := []string{fmt.Sprintf("link add link%d up type veth peer name wan netns %s", link, h.Namespace())}
 	host := []string{"link set wan up"}
 	if stack&IPv4 != 0 {
 		h.V4 = address("11.0.%d.2", link)
 		// The core has a route to the one address in use, so packets to a former address vanish.
 		core = append(core, fmt.Sprintf("addr add %s/32 dev link%d", h.V4.Prev(), link), fmt.Sprintf("route add %s dev link%d", h.V4, link))
-		host = append(host, fmt.Sprintf("addr add %s/24 dev wan", h.V4), "route add default via "+h.V4.Prev().String())
+		host = append(host, fmt.Sprintf("addr add %s/24 dev wan", h.V4), h.defaultRoute())
 	}
 	if stack&IPv6 != 0 {
 		h.V6 = address("2a00:%d::2", link)
@@ -78,9 +81,9 @@ func (in *Internet) connect(h *Host, stack Stack, settings ...string) (link int,
 		host = append(host, fmt.Sprintf("addr add %s/64 dev wan nodad", h.V6), "route add ::/0 via "+h.V6.Prev().String())
 	}
 	if err := in.core.ip(core...); err != nil {
-		return 0, err
+		return err
 	}
-	return link, h.ip(host...)
+	return h.ip(host...)
 }
 
 func address(format string, args ...any) netip.Addr {
@@ -157,18 +160,25 @@ func (h *Host) ip(commands ...string) error {
 	return h.run(strings.Join(commands, "\n"), "ip", "-batch", "-")
 }
 
-// Sent returns the bytes that the host has sent, with the headers of the packets. For a router, these are
-// the bytes to the internet.
-func (h *Host) Sent() (uint64, error) {
-	out, err := h.Command("ip", "-json", "-stats", "link", "show", "wan").Output()
-	var links [1]struct {
-		Stats64 struct{ TX struct{ Bytes uint64 } }
+// SetCongestionControl makes new TCP connections of a public host over IPv4 begin with an algorithm, for example cubic.
+// A program may choose another one for a socket once that is connected.
+func (h *Host) SetCongestionControl(name string) error {
+	h.routeOptions = " congctl " + name
+	return h.ip(h.defaultRoute())
+}
+
+func (h *Host) defaultRoute() string {
+	return fmt.Sprintf("route replace default via 11.0.%d.1%s", h.link, h.routeOptions)
+}
+
+// Renumber gives a public host or a router another IPv4 address. Packets to the former address vanish.
+func (h *Host) Renumber() error {
+	old := h.V4
+	if !old.IsValid() || h.link == 0 {
+		return fmt.Errorf("%s has no public IPv4 address to change", h.Name)
 	}
-	if err == nil {
-		err = json.Unmarshal(out, &links)
-	}
-	if err != nil {
-		return 0, fmt.Errorf("count the bytes of %s: %w", h.Name, err)
-	}
-	return links[0].Stats64.TX.Bytes, nil
+	h.V4 = address("11.0.%d.%d", h.link, 2+(int(old.As4()[3])-1)%250)
+	return errors.Join(
+		h.in.core.ip("route del "+old.String(), fmt.Sprintf("route add %s dev link%d", h.V4, h.link)),
+		h.ip(fmt.Sprintf("addr del %s/24 dev wan", old), fmt.Sprintf("addr add %s/24 dev wan", h.V4), h.defaultRoute()))
 }

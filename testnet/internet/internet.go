@@ -1,5 +1,5 @@
 // Package internet builds a small internet in network namespaces: public hosts, and homes
-// behind routers. It needs Linux, root, iproute2, nftables and conntrack.
+// behind routers, on links that may be slow, far and lossy. It needs Linux, root, iproute2, nftables and conntrack.
 //
 // No namespace has a link to the machine's own network. So the internet can use addresses that
 // belong to others, 11.0.0.0/16 and 2a00::/16. It has to: libp2p treats the ranges for
@@ -14,6 +14,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	mathrand "math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,7 +22,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/gofrs/flock"
 )
@@ -41,8 +41,10 @@ type Internet struct {
 	lock *flock.Flock
 	core *Host // the router in the middle
 
-	mu        sync.Mutex // guards the numbers of links, and stopDelay
-	stopDelay func()
+	shaper shaper
+
+	mu         sync.Mutex // guards the numbers of links, and stopShaper
+	stopShaper func()     // nil: the packets do not pass the shaper
 }
 
 // New builds an internet without hosts. It lasts until Close, or the end of this process.
@@ -89,6 +91,7 @@ func open(id, owner string) (*Internet, error) {
 
 func named(id string) *Internet {
 	in := &Internet{id: id}
+	in.shaper.dice = mathrand.New(mathrand.NewPCG(mathrand.Uint64(), 0))
 	in.lock = flock.New(filepath.Join(in.dir(), "owner"))
 	in.core = &Host{Name: "internet", in: in}
 	return in
@@ -147,9 +150,9 @@ func sweep() {
 func (in *Internet) Close() error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if in.stopDelay != nil {
-		in.stopDelay()
-		in.stopDelay = nil
+	if in.stopShaper != nil {
+		in.stopShaper()
+		in.stopShaper = nil
 	}
 	defer in.lock.Unlock() //nolint:errcheck // its file is gone
 	paths, _ := filepath.Glob(filepath.Join(namespaceDir, in.prefix()+"*"))
@@ -171,57 +174,6 @@ func removeNamespace(name string) error {
 		}
 	}
 	return run(exec.Command("ip", "netns", "delete", name), "")
-}
-
-// Delay makes each packet need d to cross the internet, so a round trip needs twice d. Packets inside a home
-// are not delayed. This process carries the packets, at some tens of MB a second. Call Delay once at most.
-func (in *Internet) Delay(d time.Duration) error {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	if in.stopDelay != nil {
-		return errors.New("the internet has a delay already")
-	}
-	var device *os.File
-	if err := in.core.Do(func() (err error) { device, err = openTUN("slow"); return err }); err != nil {
-		return fmt.Errorf("%w: a delay needs a TUN device: %w", ErrUnavailable, err)
-	}
-	in.stopDelay = delay(device, d)
-	if err := in.core.ip("link set slow txqueuelen 10000 up", "route add 0.0.0.0/0 dev slow table 100", "route add ::/0 dev slow table 100"); err != nil {
-		return err
-	}
-	const rules = "rule add pref 10 iif slow lookup main\nrule add pref 20 lookup 100"
-	return errors.Join(in.core.run(rules, "ip", "-4", "-batch", "-"), in.core.run(rules, "ip", "-6", "-batch", "-"))
-}
-
-// delay writes each packet back to the device, d after it was read. stop closes the device.
-func delay(device *os.File, d time.Duration) (stop func()) {
-	type packet struct {
-		data []byte
-		due  time.Time
-	}
-	queue := make(chan packet, 10000)
-	var both sync.WaitGroup
-	both.Go(func() {
-		defer close(queue)
-		for {
-			data := make([]byte, 1500)
-			n, err := device.Read(data)
-			if err != nil {
-				return
-			}
-			queue <- packet{data[:n], time.Now().Add(d)}
-		}
-	})
-	both.Go(func() {
-		for p := range queue {
-			<-time.After(time.Until(p.due))
-			_, _ = device.Write(p.data) // an internet may lose a packet
-		}
-	})
-	return func() {
-		_ = device.Close()
-		both.Wait()
-	}
 }
 
 // run runs a command with an input. Its error has the output.

@@ -98,9 +98,7 @@ func TestRouter(t *testing.T) {
 	inside.send(port(server.V4), "blocked")
 	outside.send(port(home.Router.V4), "blocked")
 	require.NoError(t, home.BlockUDP(false))
-	before := must(server.Sent())
 	exchange()
-	require.Greater(t, must(server.Sent()), before)
 
 	listen(t, must(home.Host("neighbour"))).send(port(server.V4), "the port is taken")
 	require.NotEqual(t, port(home.Router.V4), outside.expect("the port is taken"))

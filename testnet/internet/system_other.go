@@ -2,9 +2,7 @@
 
 package internet
 
-import "os"
-
 // Do calls f in the host. It needs Linux.
 func (*Host) Do(func() error) error { return ErrUnavailable }
 
-func openTUN(string) (*os.File, error) { return nil, ErrUnavailable }
+func carry(string, *shaper) (stop func(), err error) { return nil, ErrUnavailable }
