@@ -27,6 +27,9 @@ var norun = map[string]map[string]string{
 	"docs/library.md": {
 		"go mod init": "it needs a published version: the next block takes this checkout",
 	},
+	"docs/links.md": {
+		"./testnet/links.sh": "root, and minutes: TestSlowLinks in testnet runs shorter ones",
+	},
 	"docs/nat.md": {
 		"logmesh run --found": "it needs a server and routers: testnet/nat_test.go has them",
 		"logmesh run --join":  "the same",

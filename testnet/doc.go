@@ -5,12 +5,13 @@
 //	               a network that runs until it is stopped
 //	quickstart.sh  loads files into a group, lets an empty node catch up, and compares
 //	chaos.sh       runs TestChaos for some minutes
+//	links.sh       measures groups on far and slow links, with package links
 //	local          the program behind the scripts
 //	network        nodes as processes, for the program and the tests
-//	internet       hosts and routers in network namespaces
+//	internet       hosts, routers and slow links in network namespaces
 //
 // With --nat, up.sh, quickstart.sh and chaos.sh put all nodes but the first behind routers. The tests whose
-// names begin with TestNAT use routers, too. Both need Linux and root: see docs/contributing.md.
+// names begin with TestNAT use routers, too. Both need Linux and root, as links.sh does: see docs/contributing.md.
 //
 // Tests cut links inside the node. A proxy between two nodes cannot do it, because peers
 // tell each other their real addresses. A build with the tag chaos takes commands on the

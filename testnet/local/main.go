@@ -50,7 +50,7 @@ func root() *cobra.Command {
 		c.Flags().StringVar(&l.dir, "dir", defaultDir(), "`directory` of the network; LOGMESH_TESTNET names another default")
 		cmd.AddCommand(c)
 	}
-	cmd.AddCommand(quickstartCommand())
+	cmd.AddCommand(quickstartCommand(), linksCommand())
 	for _, c := range cmd.Commands() { // people run the script of a command
 		line := "testnet/" + c.Name() + ".sh [flags]" + strings.TrimPrefix(c.Use, c.Name())
 		c.SetUsageTemplate(strings.Replace(c.UsageTemplate(), "{{.UseLine}}", line, 1))

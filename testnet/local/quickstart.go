@@ -58,14 +58,7 @@ func (q *quickstart) run(ctx context.Context) (err error) {
 	if q.nodes < 1 {
 		return fmt.Errorf("--nodes %d: the late nodes need at least 1 member", q.nodes)
 	}
-	if q.input == "" {
-		root, err := exec.CommandContext(ctx, "go", "env", "GOROOT").Output()
-		if err != nil {
-			return fmt.Errorf("find the sources of Go: %w", err)
-		}
-		q.input = filepath.Join(strings.TrimSpace(string(root)), "src")
-	}
-	if q.input, err = filepath.EvalSymlinks(q.input); err != nil {
+	if q.input, err = inputDir(ctx, q.input); err != nil {
 		return err
 	}
 	if err := checkNAT(q.nat); err != nil {
@@ -96,6 +89,18 @@ func (q *quickstart) run(ctx context.Context) (err error) {
 	}
 	defer unlock()
 	return q.prove(ctx, filepath.Join(work, "export"))
+}
+
+// inputDir returns the directory for a value of --input, without symbolic links.
+func inputDir(ctx context.Context, input string) (string, error) {
+	if input == "" {
+		root, err := exec.CommandContext(ctx, "go", "env", "GOROOT").Output()
+		if err != nil {
+			return "", fmt.Errorf("find the sources of Go: %w", err)
+		}
+		input = filepath.Join(strings.TrimSpace(string(root)), "src")
+	}
+	return filepath.EvalSymlinks(input)
 }
 
 func (q *quickstart) step(format string, args ...any) {

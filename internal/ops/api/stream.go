@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/internal/ops/api/transport"
 )
 
@@ -214,6 +215,11 @@ const (
 // or the reason for the end. Call Live again to continue.
 func (c *Client) Live(ctx context.Context, cells int, every time.Duration) iter.Seq2[Picture, error] {
 	return decodeEvents[Picture](ctx, c, request{path: "/v1/live", query: url.Values{"cells": {strconv.Itoa(cells)}, "every": {every.String()}}})
+}
+
+// Events yields the events that the node has kept, and then each new one. The sequence ends with an error, as that of Live does.
+func (c *Client) Events(ctx context.Context) iter.Seq2[logmesh.Event, error] {
+	return decodeEvents[logmesh.Event](ctx, c, request{path: "/v1/events", query: url.Values{"after": {"0"}}})
 }
 
 // decodeEvents yields the content of the events of a stream, and finally the reason for its end. The events "end" and
