@@ -8,7 +8,6 @@
 //	session.go  one catch-up, from Want to Done
 //	agree.go    which voters count, and the root that they agree on
 //	state.go    a session that fetches the state instead of the log
-//	reuse.go    what this node's old rows change about that
 //	report.go   what people see of the sessions
 //
 // The mailbox has the frames that the fetch actors pass on, which the streams and the plan's window bound, and the offers by

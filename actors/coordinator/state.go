@@ -18,6 +18,7 @@ const (
 	markMost   = 1600 * time.Millisecond // limit of that time, which doubles after each mark that came too late
 	markRetry  = 5 * time.Second         // after this time another mark is tried
 	pageWait   = 5 * time.Second         // after this time without a holder of a page, another checkpoint is chosen
+	freshWait  = 10 * time.Second        // after this time a node with old rows takes a checkpoint that is not recent
 )
 
 // stateFetch is the part of a session that fetches the group's state, instead of its history: the pages
@@ -79,6 +80,52 @@ func (c *coordinator) leastCheckpoint() codec.Index {
 		least = 1
 	}
 	return max(least, c.Ledger.Begin().Index, c.costs().Least(newest), c.freshCheckpoint())
+}
+
+// costs returns what the choice between log and state depends on.
+func (c *coordinator) costs() catchup.Costs {
+	k := catchup.Costs{Far: len(c.s.offers) > 0}
+	k.Block, k.State = c.s.sizes()
+	outlines := false
+	for peer, r := range c.s.offers {
+		outlines = outlines || c.Network.Version(peer) >= codec.LinkVersion
+		k.Far = k.Far && c.Network.RoundTrip(peer) >= catchup.FarRoundTrip
+		if r.Head.Blocks > 0 {
+			k.Entries = max(k.Entries, uint64(r.Head.Last)/r.Head.Blocks)
+		}
+	}
+	if outlines {
+		k.Old = c.s.oldRows
+	}
+	return k
+}
+
+// freshCheckpoint returns the index that a checkpoint should reach, so that the log behind it costs little beside the
+// differences. It does not grow during the session, or a group that writes would outrun each checkpoint.
+func (c *coordinator) freshCheckpoint() codec.Index {
+	f := c.s.state
+	if c.Sched.Now().Sub(c.s.started) > freshWait {
+		return 0
+	}
+	if newest, _ := f.choice.Newest(); f.fresh == 0 {
+		if f.fresh = c.costs().Fresh(newest); f.fresh == 0 {
+			return 0
+		}
+		if begun := c.cfg.State.Receiving(); begun != 0 { // an interrupted transfer continues
+			f.fresh = min(f.fresh, begun)
+		}
+	}
+	return f.fresh
+}
+
+// withOutlines returns the plan's message. If it is a Fetch of pages, it allows outlines where they may help.
+func (c *coordinator) withOutlines(e catchup.Send) any {
+	m, ok := e.Message.(codec.Fetch)
+	if !ok || m.Checkpoint == 0 {
+		return e.Message
+	}
+	m.Outlines = c.Network.Version(e.Peer) >= codec.LinkVersion && c.costs().Reuses()
+	return m
 }
 
 // askForState asks all peers for their checkpoints, and to make one. While the pages are on their way, it asks those
