@@ -148,6 +148,8 @@ func (g *Group) Promote(ctx context.Context, id, instead codec.RaftID) error {
 
 // Transfer hands leadership to a voter, and returns when it leads. A voter that is
 // silent, catching up or replaying is refused.
+//
+// The voter keeps the lead against priorities and distances, until it loses the lead or a voter's priority changes.
 func (g *Group) Transfer(ctx context.Context, id codec.RaftID) error {
 	return g.change(ctx, &codec.Transfer{RaftID: id})
 }

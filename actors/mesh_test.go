@@ -218,6 +218,8 @@ func (m *meshMember) Version(codec.PeerID) uint64 { return codec.LatestVersion()
 
 func (m *meshMember) RoundTrip(codec.PeerID) time.Duration { return 0 }
 
+func (m *meshMember) Distance(codec.PeerID) (recent, least time.Duration) { return 0, 0 }
+
 func (m *meshMember) Alive(codec.PeerID) bool { return false }
 
 func (m *meshMember) Bonds() (out []codec.PeerID) {

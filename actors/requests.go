@@ -215,6 +215,12 @@ func (g *Group) SetServeRate(bytesPerSec int64) {
 	g.send(&g.provider.Address, provider.RateChanged{BytesPerSec: bytesPerSec})
 }
 
+// SetPriority changes this node's priority.
+func (g *Group) SetPriority(p codec.Priority) {
+	g.raft.SetPriority(p)
+	g.send(&g.raft.Address, raft.PriorityChanged{})
+}
+
 // WithQuorum returns err, and a *status.NoQuorumError before it if there is no quorum.
 func (g *Group) WithQuorum(err error) error {
 	if v := g.view(); v != nil && v.NoQuorum != nil {

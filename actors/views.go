@@ -34,7 +34,9 @@ func (x *views) member(m codec.Member, s *status.Status) status.MemberStatus {
 	out.Distant = far && !out.Connected
 	if r, ok := x.raft.Reports[m.RaftID]; out.Self {
 		out.Applied, out.Trails, out.Digest = x.replay.Applied, int64(x.raft.Commit-min(x.raft.Commit, x.replay.Applied)), x.replay.Block
+		out.Priority = x.g.raft.Priority()
 	} else if ok && !far {
+		out.Priority = r.Priority
 		out.Applied, out.Trails, out.PerSec, out.Digest = r.MachineApplied, r.Trails(x.raft.Commit, x.now), r.PerSec, r.Digest
 	}
 	if i := slices.IndexFunc(x.raft.Peers, func(p consensus.PeerStatus) bool { return p.ID == m.RaftID }); i >= 0 {

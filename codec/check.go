@@ -123,6 +123,9 @@ func (m *Progress) check() error {
 	if m.Clock < 0 {
 		return errors.New("a clock before 1970")
 	}
+	if m.Priority > PriorityLow || m.Stance > StanceResigns {
+		return fmt.Errorf("unknown priority %d or stance %d", m.Priority, m.Stance)
+	}
 	return errors.Join(checkBlocks(m.Blocks, m.Digest.Block),
 		checkIndex(m.PendingSnapshot, m.RaftApplied, m.MachineApplied))
 }

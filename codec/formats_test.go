@@ -95,7 +95,7 @@ func eachField(visit func(name, key string, optional bool, typ reflect.Type)) {
 
 // messagesHash is a hash of all messages of LatestVersion: of their fields, and of
 // the limits of their frames.
-const messagesHash = "e9a16d6324a4a211e85adf67f2cebb17d72e8659bb3492ddad79ca96d6d68ac6"
+const messagesHash = "4ec21588f99db161567a2fcd9d2e23d98d0dd99c751eed07c591f72f00fc2a28"
 
 // A message must not change under one version: nodes of the commit before this one
 // would refuse it.

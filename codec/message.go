@@ -109,6 +109,12 @@ type (
 		Digest          BlockDigest `cbor:"5,keyasint"`
 		Time            int64       `cbor:"6,keyasint"`           // the group's time, in Unix nanoseconds, if the sender leads or passes it on; else 0
 		Clock           int64       `cbor:"7,keyasint,omitempty"` // the sender's wall clock, in Unix nanoseconds, from a voter to a voter; else 0
+
+		// For the choice of the leader. Only bonds of version 7 carry these, and all but Priority go from a voter to a voter.
+		Priority  Priority `cbor:"8,keyasint,omitempty"`
+		Majority  uint32   `cbor:"9,keyasint,omitempty"` // the sender's round trip to a majority of the voters, in microseconds; 0: unknown
+		Stance    Stance   `cbor:"10,keyasint,omitempty"`
+		Successor RaftID   `cbor:"11,keyasint,omitempty"` // to which the sender hands over for its priority or distance; 0: none
 	}
 )
 

@@ -60,6 +60,8 @@ func TestMessageRules(t *testing.T) {
 		"too many Raft messages":   &RaftBatch{Messages: make([][]byte, MaxRaftBatch+1)},
 		"index too great":          &RemovedAt{Index: maxIndex + 1},
 		"applied too great":        &Progress{RaftApplied: 1<<64 - 1},
+		"unknown priority":         &Progress{Priority: PriorityLow + 1},
+		"unknown stance":           &Progress{Stance: StanceResigns + 1},
 		"blocks too great":         &Progress{Blocks: maxBlockNumber + 1},
 		"no requester":             &AvailabilityRequest{},
 		"too many sizes":           &AvailabilityRequest{Requester: bob, Sizes: make([]uint64, MaxSizes+1)},

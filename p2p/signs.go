@@ -85,9 +85,10 @@ type muxer struct{ *yamux.Transport }
 // the peer. While a node sends much over a slow link, its own pings wait behind the data.
 type countingConn struct {
 	net.Conn
-	read   atomic.Uint64 // bytes
-	writes atomic.Uint64 // begun and ended ones; it is odd during a write
-	before atomic.Uint64 // writes at the last call of full
+	read    atomic.Uint64 // bytes
+	written atomic.Uint64 // bytes
+	writes  atomic.Uint64 // begun and ended ones; it is odd during a write
+	before  atomic.Uint64 // writes at the last call of full
 
 	last struct{ read, writes uint64 } // owned by oneWay
 }
@@ -108,6 +109,7 @@ func (c *countingConn) full() bool {
 func (c *countingConn) Write(b []byte) (int, error) {
 	c.writes.Add(1)
 	defer c.writes.Add(1)
+	defer c.written.Add(uint64(len(b)))
 	return c.Conn.Write(b)
 }
 
@@ -180,10 +182,12 @@ func (n *Net) ping(c network.Conn) {
 	case c.As(&overTCP):
 		if trip, err := overTCP.Ping(); err == nil {
 			n.liveness.measured(c.RemotePeer(), trip)
+			n.distances.measured(c, trip)
 		}
 	case c.As(&overQUIC):
 		if trip := overQUIC.ConnectionStats().LatestRTT; trip > 0 {
 			n.liveness.measured(c.RemotePeer(), trip)
+			n.distances.measured(c, trip)
 		}
 		_ = overQUIC.SendDatagram([]byte{0})
 	}

@@ -118,6 +118,8 @@ type MemberStatus struct {
 	// State is how the leader sends entries to the member: replicate, probe, snapshot
 	// (the member catches up), or silent. Only the leader's status has it.
 	State string `json:"state,omitempty"`
+	// Priority says how much the member should lead, as it last reported. JSON has it unless it is normal.
+	Priority codec.Priority `json:"priority,omitempty"`
 
 	// In a restricted group: what the member may do, by which invitation it came, and when its right ends.
 	Right      codec.Right `json:"right,omitempty"`

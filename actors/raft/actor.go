@@ -15,6 +15,7 @@
 //	duplicate    stops one of two processes with one identity
 //	disks        knows which voters have room
 //	handOver     gives leadership away for a slow disk or a missing procedure
+//	placer       gives leadership away for priority or distance
 //	logMend      repairs a damaged ledger
 //
 // The actor first handles all messages in its mailbox, and then does the work of Raft. While the saver syncs, new proposals
@@ -63,6 +64,8 @@ type (
 	}
 	// HandOver asks this node, if it leads, to let another voter lead.
 	HandOver struct{}
+	// PriorityChanged follows a call of Actor.SetPriority.
+	PriorityChanged struct{}
 	// FindHolder asks for membership.Rules.Holder.
 	FindHolder struct {
 		ID   codec.RaftID
@@ -127,9 +130,10 @@ type Counts struct {
 // Actor is what others have of the Raft actor: its address, and what it publishes. Any goroutine may use it.
 type Actor struct {
 	actor.Address
-	view   atomic.Pointer[View]
-	counts actor.Counter[Counts]
-	damage actor.Counter[actor.DamageCounts]
+	view     atomic.Pointer[View]
+	priority atomic.Uint32
+	counts   actor.Counter[Counts]
+	damage   actor.Counter[actor.DamageCounts]
 }
 
 // Start starts the actor.
@@ -140,6 +144,12 @@ func (a *Actor) Start(env actor.Env, cfg Config) {
 
 // View returns the newest view, or nil until the actor has handled its first message. Do not change it.
 func (a *Actor) View() *View { return a.view.Load() }
+
+// Priority returns this node's priority.
+func (a *Actor) Priority() codec.Priority { return codec.Priority(a.priority.Load()) }
+
+// SetPriority sets this node's priority, also before Start.
+func (a *Actor) SetPriority(p codec.Priority) { a.priority.Store(uint32(p)) }
 
 // Counts returns the present counts.
 func (a *Actor) Counts() Counts { return a.counts.Read() }

@@ -22,6 +22,10 @@ func (r *raftActor) call(m Call) {
 		m.Reply(a)
 		return
 	}
+	if q, ok := m.Message.(*codec.Transfer); ok {
+		r.driver.Ask(m.Peer, q, func(a codec.Answer) { r.placer.transferAnswered(q, a); m.Reply(a) })
+		return
+	}
 	switch q, proposes := m.Message.(*codec.Propose); {
 	case !proposes:
 		r.driver.Ask(m.Peer, m.Message, m.Reply)
@@ -66,6 +70,7 @@ func (r *raftActor) frame(m Frame) {
 	switch q := m.Message.(type) {
 	case *codec.Progress:
 		r.progress.received(m.Peer, m.From, *q, m.Peer == r.seen.leader)
+		r.placer.received(m.Peer, m.From, q)
 	case *codec.RaftBatch:
 		if owner, known := r.core.Peer(m.From); known && owner != m.Peer {
 			r.refuse(m.Peer, fmt.Errorf("raft id %v belongs to peer %s", m.From, owner))

@@ -3,6 +3,7 @@ package raft
 import (
 	"time"
 
+	"github.com/logmesh/logmesh/actors/internal/actor"
 	"github.com/logmesh/logmesh/codec"
 )
 
@@ -12,18 +13,13 @@ const (
 )
 
 // handOver gives leadership away when another voter would lead better. A leader with a full disk is the matter of disks.
+// Priorities and distances are the matter of placer.
 type handOver struct {
 	*base
-	saveBegan time.Time // of the last save
-	slowAt    time.Time // when a sync last took slowDisk; zero: never
-	yieldedAt time.Time // zero: never
-}
-
-// requested hands over to any voter that can lead.
-func (h *handOver) requested() {
-	if err := h.core.HandOver(nil); err != nil {
-		h.Logger.Debug("leadership was not handed over", "err", err)
-	}
+	saveBegan time.Time    // of the last save
+	slowAt    time.Time    // when a sync last took slowDisk; zero: never
+	yieldedAt time.Time    // zero: never
+	yieldedTo codec.PeerID // until the next leader is known
 }
 
 // checkSave hands over if the running save takes long, and a voter has saved the same entries.
@@ -41,6 +37,17 @@ func (h *handOver) yield(to codec.PeerID) {
 		return
 	}
 	if h.core.HandOver(func(m codec.Member) bool { return m.Peer == to }) == nil {
-		h.yieldedAt = now
+		h.yieldedAt, h.yieldedTo = now, to
 	}
+}
+
+// leaderChanged asks the voter that has the missing procedure to keep the lead, as an operator's transfer does.
+func (h *handOver) leaderChanged(leader codec.PeerID) {
+	if leader == "" || h.yieldedTo == "" {
+		return
+	}
+	if m, ok := h.core.Configuration().ByPeer(leader); ok && leader == h.yieldedTo {
+		h.Network.Call(leader, &codec.Transfer{RaftID: m.RaftID}, actor.RequestTimeout, func(codec.Answer, error) {})
+	}
+	h.yieldedTo = ""
 }

@@ -18,8 +18,9 @@ const (
 // show them. They also carry the group's time and the voters' clocks.
 type progress struct {
 	*base
-	state  *state.State
-	replay *replay.Actor
+	state    *state.State
+	replay   *replay.Actor
+	describe func(q *codec.Progress, amongVoters bool) // placer.describe
 
 	sentAt  time.Time
 	reports map[codec.RaftID]Report // it is replaced and never changed, so that views can share it
@@ -57,6 +58,9 @@ func (p *progress) send(config codec.Configuration, leads bool) {
 		}
 		if own.Role == codec.RoleVoter && m.Role == codec.RoleVoter && version >= codec.ClockVersion {
 			report.Clock = state.Wall(now)
+		}
+		if version >= codec.LinkVersion {
+			p.describe(&report, own.Role == codec.RoleVoter && m.Role == codec.RoleVoter)
 		}
 		p.Network.SendRaft(m.Peer, p.Ledger.RaftID(), m.RaftID, &report, true)
 	}

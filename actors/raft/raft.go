@@ -48,6 +48,7 @@ type raftActor struct {
 	duplicate duplicate
 	disks     disks
 	handOver  handOver
+	placer    placer
 	mend      logMend
 }
 
@@ -64,6 +65,8 @@ func newRaftActor(a *Actor, env actor.Env, cfg Config) *raftActor {
 	r.policy = policy{base: b, rules: cfg.Rules, send: cfg.Write, facts: r.facts}
 	r.removal = removal{base: b, cause: func(at codec.Index) error { return cfg.Removed(at, r.members().Restricted) }}
 	r.disks, r.handOver = disks{base: b}, handOver{base: b}
+	r.placer = placer{base: b, progress: &r.progress, disks: &r.disks, handOver: &r.handOver, priority: a.Priority}
+	r.progress.describe = r.placer.describe
 	r.mend = logMend{
 		env: &r.Env, sync: &r.sync, archive: cfg.Archive, members: r.members, flush: r.flush,
 		repair: actor.Repair{Sched: env.Sched, Logger: cfg.RepairLogger, Part: "log", Counts: &a.damage},
@@ -159,7 +162,9 @@ func (r *raftActor) receiveWithRaft(m any) (mayHaveWork bool) {
 	case RemovalClaimed:
 		r.removal.claimed(m)
 	case HandOver:
-		r.handOver.requested()
+		r.placer.stopping()
+	case PriorityChanged:
+		r.placer.report()
 	case replay.Yield:
 		r.handOver.yield(m.To)
 	case replay.Proposal:
@@ -215,6 +220,7 @@ func (r *raftActor) tick(count int) {
 	r.policy.tick()
 	r.handOver.checkSave()
 	r.disks.tick()
+	r.placer.tick()
 	r.mend.tick()
 	if err := cmp.Or(r.core.Failed(), r.Ledger.Failed()); err != nil {
 		r.Fail(err)

@@ -110,6 +110,7 @@ func (r *raftActor) react() {
 
 func (r *raftActor) leaderChanged(news LeaderIs) {
 	r.joiner.leaderChanged()
+	r.handOver.leaderChanged(news.Peer)
 	if news.Peer != "" {
 		r.shared.counts.Add(func(c *Counts) { c.LeaderChanges++ })
 	}

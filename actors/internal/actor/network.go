@@ -36,6 +36,9 @@ type Network interface {
 	Version(codec.PeerID) uint64
 	// RoundTrip returns the smoothed round trip to a peer, or 0 if it is unknown. It falls at once and rises slowly.
 	RoundTrip(codec.PeerID) time.Duration
+	// Distance returns two round trips to a peer, or zeros if they are unknown. recent is the shortest of the last few.
+	// least is no longer than recent, and ignores the delays that this node's own load may cause.
+	Distance(codec.PeerID) (recent, least time.Duration)
 	// Alive reports whether signs of life come from a bonded peer. A call to it is then not lost: the peer answers it, or resets it.
 	Alive(codec.PeerID) bool
 }

@@ -26,6 +26,7 @@ type Port interface {
 	HearsLog() bool
 	Version(codec.PeerID) uint64
 	RoundTrip(codec.PeerID) time.Duration
+	Distance(codec.PeerID) (recent, least time.Duration)
 
 	Reply(to codec.PeerID, m codec.AvailabilityReply, timeout time.Duration, done func(error))
 	// Call sends a request. cancel ends the wait for its answer. A write or a strong read that is still on the link outlasts timeout.

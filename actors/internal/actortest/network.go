@@ -95,6 +95,9 @@ func (n *Network) Version(codec.PeerID) uint64 { return codec.LatestVersion() }
 // RoundTrip implements actor.Network.
 func (n *Network) RoundTrip(codec.PeerID) time.Duration { return 0 }
 
+// Distance implements actor.Network.
+func (n *Network) Distance(codec.PeerID) (recent, least time.Duration) { return 0, 0 }
+
 // Alive implements actor.Network.
 func (n *Network) Alive(codec.PeerID) bool { return false }
 

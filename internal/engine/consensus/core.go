@@ -41,12 +41,13 @@ type Core struct {
 	held      *held // the MsgSnap that waits for the ledger
 	unpause   unpause
 	reads     reads
-	pace      []codec.Index  // commit index at each tick in the last machineLag, oldest first
-	behind    codec.Index    // entries that our own machine lacks up to the commit index
-	exhausted bool           // no room for commands on our own disk
-	allowed   int64          // bytes of commands that it stores nevertheless; see Allow
-	suspended bool           // another process may run as this member
-	replaced  []codec.PeerID // see Replaced
+	pace      []codec.Index        // commit index at each tick in the last machineLag, oldest first
+	behind    codec.Index          // entries that our own machine lacks up to the commit index
+	exhausted bool                 // no room for commands on our own disk
+	allowed   int64                // bytes of commands that it stores nevertheless; see Allow
+	suspended bool                 // another process may run as this member
+	replaced  []codec.PeerID       // see Replaced
+	ranks     map[codec.PeerID]int // see Prefer
 	// seenAt has the tick of each member's last Progress. Unlike leadership, it lasts when the leader changes.
 	seenAt  map[codec.RaftID]uint64
 	former  map[codec.RaftID]former // the removals in members that this Core has applied in a restricted group
@@ -289,7 +290,7 @@ func (c *Core) appendEntries(entries []*raftpb.Entry) error {
 	return err
 }
 
-func (c *Core) transferring() bool { return c.rn.BasicStatus().LeadTransferee != raft.None }
+func (c *Core) transferring() bool { return c.Transferee() != 0 }
 
 // Applied returns raft-applied: the index of the last entry that Advance applied.
 func (c *Core) Applied() codec.Index { return c.applied }

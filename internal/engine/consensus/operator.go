@@ -265,16 +265,23 @@ func (c *Core) transfer(to codec.RaftID) {
 	c.rn.TransferLeader(uint64(to))
 }
 
-// successor returns the voter with the longest log that could lead and that fit
-// accepts. A nil fit accepts all.
+// Transferee returns the voter to which this leader is handing over, or 0.
+func (c *Core) Transferee() codec.RaftID { return codec.RaftID(c.rn.BasicStatus().LeadTransferee) }
+
+// Prefer sets the order in which voters succeed this member: the lowest rank first. A voter that is missing has rank 0.
+func (c *Core) Prefer(ranks map[codec.PeerID]int) { c.ranks = ranks }
+
+// successor returns a voter that could lead and that fit accepts: of those with the lowest
+// rank, the one with the longest log. A nil fit accepts all.
 func (c *Core) successor(fit func(codec.Member) bool) (successor codec.RaftID, ok bool) {
+	best := 0 // its rank
 	for _, m := range c.members.Members {
 		p := c.peer(m.RaftID)
 		if m.Role != codec.RoleVoter || p.readyAt == 0 || c.departs(m) || fit != nil && !fit(m) {
 			continue
 		}
-		if !ok || p.match > c.peer(successor).match {
-			successor, ok = m.RaftID, true
+		if rank := c.ranks[m.Peer]; !ok || rank < best || rank == best && p.match > c.peer(successor).match {
+			successor, best, ok = m.RaftID, rank, true
 		}
 	}
 	return successor, ok

@@ -140,7 +140,12 @@ func (c *Client) Status(ctx context.Context) (logmesh.Status, error) {
 // SetServeRate limits how fast the node serves members that catch up, in bytes per
 // second; 0: no limit.
 func (c *Client) SetServeRate(ctx context.Context, bytesPerSec int64) error {
-	_, err := call[Tuning](ctx, c, post("/v1/tune", Tuning{ServeRate: &bytesPerSec}))
+	return c.Tune(ctx, Tuning{ServeRate: &bytesPerSec})
+}
+
+// Tune changes settings of the running node.
+func (c *Client) Tune(ctx context.Context, t Tuning) error {
+	_, err := call[Tuning](ctx, c, post("/v1/tune", t))
 	return err
 }
 

@@ -39,6 +39,7 @@ type Node struct {
 	Members         Membership
 	Access          AccessControl           // nil: there are no tokens of the group
 	SetServeRate    func(bytesPerSec int64) // 0: no limit
+	SetPriority     func(logmesh.Priority) error
 	Verify          func(context.Context) (logmesh.Comparison, error)
 	Backup          func(context.Context, io.Writer) (logmesh.Backup, error)
 	Certificate     *Certificate // with which Serve speaks TLS and HTTP/2; nil: plain HTTP/1.1
@@ -61,7 +62,7 @@ type Node struct {
 func Of(g *logmesh.Group) Node {
 	return Node{
 		Store: NewStore(g), Tables: g, Network: g.Node(), Group: g, Services: g.Node().Services, Members: g, Access: g,
-		SetServeRate: g.SetServeRate, Backup: g.Backup, BackupConfirmed: g.BackupConfirmed, Verify: g.Verify,
+		SetServeRate: g.SetServeRate, SetPriority: g.SetPriority, Backup: g.Backup, BackupConfirmed: g.BackupConfirmed, Verify: g.Verify,
 		Status: g.Status, Syncs: g.Syncs, Peers: g.Peers, Events: g, Boot: g.Boot(),
 	}
 }
@@ -257,20 +258,32 @@ func (s *Server) status(_ *http.Request, _ []byte) (any, error) {
 	return s.node.Status(), nil
 }
 
-// Tuning has the settings that can be changed while a node runs.
+// Tuning has the settings that can be changed while a node runs. One that is missing stays as it is.
 type Tuning struct {
-	ServeRate *int64 `json:"serve_rate"` // limit of the bytes per second sent to members that catch up; 0: none
+	ServeRate *int64            `json:"serve_rate,omitempty"` // limit of the bytes per second sent to members that catch up; 0: none
+	Priority  *logmesh.Priority `json:"priority,omitempty"`   // high, normal or low
 }
 
 func (s *Server) tune(_ *http.Request, body []byte) (any, error) {
+	const hint = `send {"serve_rate":8388608} or {"priority":"high"}`
 	var t Tuning
-	if err := decode(body, `send {"serve_rate":8388608}`, &t); err != nil {
+	if err := decode(body, hint, &t); err != nil {
 		return nil, err
 	}
-	if t.ServeRate == nil || *t.ServeRate < 0 {
+	if t == (Tuning{}) {
+		return nil, fail(CodeBadRequest, hint, "nothing to change")
+	}
+	if t.ServeRate != nil && *t.ServeRate < 0 {
 		return nil, fail(CodeBadRequest, "", "serve_rate must be 0 (no limit) or more, in bytes per second")
 	}
-	s.node.SetServeRate(*t.ServeRate)
+	if t.Priority != nil {
+		if err := s.node.SetPriority(*t.Priority); err != nil {
+			return nil, err
+		}
+	}
+	if t.ServeRate != nil {
+		s.node.SetServeRate(*t.ServeRate)
+	}
 	return t, nil
 }
 

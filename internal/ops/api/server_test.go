@@ -186,6 +186,7 @@ func TestErrors(t *testing.T) {
 		{"POST", "/v1/kv/k", "", nil, 405, api.CodeMethod},
 		{"PUT", "/v1/status", "", nil, 405, api.CodeMethod},
 		{"GET", "/v1/tune", "", nil, 405, api.CodeMethod},
+		{"POST", "/v1/tune", `{"priority":"first"}`, nil, 400, api.CodeBadRequest},
 		{"POST", "/v1/tune", `{"serve_rate":-1}`, nil, 400, api.CodeBadRequest},
 		{"POST", "/v1/tune", `{"server_rate":1}`, nil, 400, api.CodeBadRequest},
 		{"POST", "/v1/tune", `{}`, nil, 400, api.CodeBadRequest},

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/internal/engine/datadir"
@@ -34,12 +33,12 @@ type plan struct {
 	guest            bool     // the data directory has the membership and key of another group
 	lastPorts        []string // the addresses to try before those of listen, which may have port 0
 
-	recorder  *startRecorder  // nil for a guest
-	serveRate *atomic.Int64   // as `logmesh tune` has set it
-	notify    *notifier       // of the service manager, if there is one
-	recent    *logging.Recent // of the log
-	requests  *metrics.HTTP   // to the API
-	scrapes   http.Handler
+	recorder *startRecorder // nil for a guest
+	tuned    *tuned
+	notify   *notifier       // of the service manager, if there is one
+	recent   *logging.Recent // of the log
+	requests *metrics.HTTP   // to the API
+	scrapes  http.Handler
 }
 
 // plan derives the plan from the settings. It reports all errors together.
@@ -55,7 +54,7 @@ func (a *app) plan(f runFlags) (p plan, err error) {
 	t := a.table()
 	p.httpAny = t.Lookup("http").Origin.Source == config.FromDefault
 	p.node.Data, err = a.dataPath()
-	err = errors.Join(guardErr, err, p.peers(), p.planDHT(), p.group.Role.UnmarshalText([]byte(f.role)))
+	err = errors.Join(guardErr, err, p.peers(), p.planDHT(), p.group.Role.UnmarshalText([]byte(f.role)), p.group.Priority.UnmarshalText([]byte(f.priority)))
 	if p.group.Voters != 0 && !p.group.Found {
 		err = errors.Join(err, usagef("%v is for --found: a group's founding decides it", t.Lookup("voters").Origin))
 	}
@@ -71,8 +70,7 @@ func (a *app) plan(f runFlags) (p plan, err error) {
 	if !p.guest {
 		p.recorder = a.newStartRecorder(p.node.Data, p.group.Name)
 	}
-	p.serveRate = new(atomic.Int64)
-	p.serveRate.Store(p.group.ServeRate)
+	p.tuned = &tuned{recorder: p.recorder, serveRate: p.group.ServeRate, priority: p.group.Priority}
 	p.keys = p.newKeyring()
 	return p, err
 }

@@ -43,6 +43,7 @@ const (
 
 // runFlags are the settings of `run`.
 type runFlags struct {
+	priority                             string
 	node                                 logmesh.Config
 	member                               logmesh.GroupConfig
 	network, group, groupKey, role, http string
@@ -195,21 +196,13 @@ func (p plan) open(ctx context.Context) (*logmesh.Node, error) {
 	return logmesh.Open(ctx, p.node)
 }
 
-// tune changes the rate at which a group serves others, also for a restart.
-func (p plan) tune(group *logmesh.Group, bytesPerSec int64) {
-	group.SetServeRate(bytesPerSec)
-	p.serveRate.Store(bytesPerSec)
-	if err := p.recorder.set("serve-rate", strconv.FormatInt(bytesPerSec, 10)); err != nil {
-		p.node.Logger.Warn("the next start will not have this serve rate", "err", err)
-	}
-}
-
 var errGroupStopped = errors.New("the group stopped")
 
 // runGroup runs the group and the API on l until ctx ends or one of them stops.
 // It calls ready when both run.
 func (a *app) runGroup(ctx context.Context, p plan, node *logmesh.Node, l net.Listener, ready func(*logmesh.Group) error) (err error) {
-	p.group.Key, p.group.MoreKeys, p.group.ServeRate = p.keys.keys[0], p.keys.keys[1:], p.serveRate.Load() // they change while the node runs
+	p.group.Key, p.group.MoreKeys = p.keys.keys[0], p.keys.keys[1:] // they change while the node runs
+	p.tuned.apply(&p.group)
 	opened := p.notify.opening(database.Steps)
 	group, err := node.Join(ctx, p.group, kv.Machine)
 	opened()
@@ -223,7 +216,7 @@ func (a *app) runGroup(ctx context.Context, p plan, node *logmesh.Node, l net.Li
 		return err
 	}
 	served := api.Of(group)
-	served.SetServeRate = func(bytesPerSec int64) { p.tune(group, bytesPerSec) }
+	p.tuned.serve(&served, group, p.node.Logger)
 	served.Metrics, served.Observe, served.Web = p.scrapes, p.requests.Answered, web.New()
 	served.Logger, served.Log = p.node.Logger, p.recent.Records
 	served.Token, served.AskToken, served.Instance, served.Profiles = p.token, isPublic(l), p.instance, p.flags.pprof

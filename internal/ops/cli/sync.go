@@ -224,23 +224,3 @@ func (w *syncWatch) notNeeded(last *logmesh.SyncStatus) error {
 	}
 	return w.finish(*last)
 }
-
-func (a *app) tuneCommand() *cobra.Command {
-	var rate byteRate
-	cmd := &cobra.Command{
-		Use:   "tune --serve-rate BYTES/s",
-		Short: "Change a running node's limits",
-		Long: "Change how fast a running node serves blocks to members that catch up. A restart with nothing but --data keeps the rate.\n" +
-			"Any other start takes its own --serve-rate, and says so.",
-		Example: "  logmesh tune --serve-rate 8MiB\n  logmesh tune --serve-rate 0        no limit",
-		Args:    exactArgs(),
-	}
-	a.request(cmd, func(ctx context.Context, c *api.Client, _ []string) error {
-		if !cmd.Flags().Changed("serve-rate") {
-			return usagef("nothing to change: give --serve-rate")
-		}
-		return c.SetServeRate(ctx, int64(rate))
-	})
-	cmd.Flags().Var(&rate, "serve-rate", "maximum bytes per second for members that catch up; 0: no limit")
-	return cmd
-}

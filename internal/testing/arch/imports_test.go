@@ -54,6 +54,7 @@ var layers = []layer{
 		"internal/engine/consensus", "internal/engine/ledger", "internal/engine/openfiles", "internal/engine/state/...",
 	}},
 	{"internal/engine/membership", []string{"codec", "internal/engine/access", "internal/engine/consensus", "internal/engine/state"}},
+	{"internal/engine/placement", []string{"codec"}},
 	{"internal/engine/clientsession", []string{"codec", "internal/engine/memory", "internal/engine/state"}},
 	{"actors/internal/stream", []string{"codec"}},
 	{"actors/internal/actor", actorMay()},
@@ -64,7 +65,7 @@ var layers = []layer{
 	{"actors/storer", actorMay("actors/replay")},
 	{"actors/coordinator", actorMay("actors/fetch", "actors/replay", "actors/storer")},
 	{"actors/raft/saver", actorMay()},
-	{"actors/raft", actorMay("actors/coordinator", "actors/provider", "actors/raft/saver", "actors/replay", "internal/engine/membership")},
+	{"actors/raft", actorMay("actors/coordinator", "actors/provider", "actors/raft/saver", "actors/replay", "internal/engine/membership", "internal/engine/placement")},
 	{"actors", actorMay("actors/...", "internal/engine/membership")},
 	{"p2p", []string{
 		"internal/engine/version", "codec", "status", "mesh", "internal/engine/errno", "internal/engine/openfiles", "internal/engine/pipe",

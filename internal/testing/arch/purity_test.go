@@ -10,7 +10,7 @@ import (
 // pure are the cores whose steps depend on their arguments alone.
 var pure = []string{
 	"codec", "status", "internal/engine/value", "internal/engine/state", "internal/engine/access", "internal/engine/membership",
-	"internal/engine/catchup", "internal/engine/diff", "internal/engine/consensus", "internal/testing/sim", "internal/testing/sim/disk",
+	"internal/engine/catchup", "internal/engine/diff", "internal/engine/consensus", "internal/engine/placement", "internal/testing/sim", "internal/testing/sim/disk",
 }
 
 // impureImports are packages that a pure core does not import, with what to do

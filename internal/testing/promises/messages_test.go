@@ -18,10 +18,13 @@ import (
 var (
 	newerSamples = map[string][]string{first: {"Fetch outlines", "Answer with keys", "Answer of a restricted group"}, second: {"Fetch outlines"}}
 	newerFields  = map[string]*regexp.Regexp{
-		first:  regexp.MustCompile(`^Answer\.(Keys|Config\.Restricted|Config\.Members\.Grant)[ .]|^(Keys|Present|Restrict|Return|Revoke|SetRight)\.|^Fetch\.Outlines |^Progress\.Clock |^Propose\.(Number|After) `),
-		second: regexp.MustCompile(`^Fetch\.Outlines |^Progress\.Clock |^Propose\.(Number|After) `),
+		first:  regexp.MustCompile(`^Answer\.(Keys|Config\.Restricted|Config\.Members\.Grant)[ .]|^(Keys|Present|Restrict|Return|Revoke|SetRight)\.|^Fetch\.Outlines |^Progress\.Clock |` + leaderFields),
+		second: regexp.MustCompile(`^Fetch\.Outlines |^Progress\.Clock |` + leaderFields),
 	}
 )
+
+// leaderFields order proposals and place the lead. Only peers of codec.LinkVersion get them.
+const leaderFields = `^Propose\.(Number|After) |^Progress\.(Priority|Majority|Stance|Successor) `
 
 // TestMessages: each version decodes what the other encodes. Nodes refuse messages with unknown
 // fields, so a new fact needs a new message, which only nodes of a new protocol version get.

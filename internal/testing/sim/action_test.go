@@ -35,12 +35,13 @@ const (
 	doBackup                      // an operator makes a backup of the restricted group at A
 	doClock                       // A's wall clock is ahead by Delay, or behind
 	doLink                        // A has another Link
+	doPriority                    // an operator changes the priority of A
 )
 
 var actionNames = [...]string{
 	"start", "fill", "crash", "crash all", "pause", "cut", "partition", "bridge", "weather", "break disk", "slow disk",
 	"slow provider", "lying provider", "forging provider", "wipe", "leave", "hand over", "restrict", "expel", "set right", "backup", "wrong clock",
-	"other link",
+	"other link", "set priority",
 }
 
 // Action is something that is done to the members.
@@ -65,7 +66,7 @@ type Action struct {
 func (a Action) String() string {
 	s := fmt.Sprintf("%s: %s member %d", seconds(a.At), actionNames[a.Kind], a.A)
 	switch a.Kind {
-	case doStart, doLeave, doHandOver, doRestrict, doExpel, doRight, doBackup:
+	case doStart, doLeave, doHandOver, doRestrict, doExpel, doRight, doBackup, doPriority:
 		return s
 	case doFill:
 		return s + fmt.Sprintf(", %d commands", a.Count)
@@ -174,6 +175,8 @@ func (w *World) act(a Action) {
 	case doClock:
 		w.moveClock(m, a.Delay)
 		later(func() { m.wallAhead = 0 })
+	case doPriority:
+		m.setPriority(codec.Priority(a.Mask % 3))
 	case doLink:
 		w.net.uplinks[a.A].Link = a.Link
 		later(func() { w.net.uplinks[a.A].Link = w.scenario.linkOf(a.A) })

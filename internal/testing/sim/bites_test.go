@@ -27,6 +27,26 @@ type mistake struct {
 
 var mistakes = []mistake{
 	{
+		"priorities are not reported", "actors/raft/placer.go",
+		"	if q.Priority = p.priority(); !amongVoters {\n", "	if MISTAKE {\n		return\n	}\n	if q.Priority = p.priority(); !amongVoters {\n", 100,
+	},
+	{
+		"distance does not count", "internal/engine/placement/rank.go",
+		"	return v.Majority > 0 && ", "	return !MISTAKE && v.Majority > 0 && ", 300,
+	},
+	{
+		"a voter that is as near gets the lead", "internal/engine/placement/policy.go",
+		"!v.outranks(f.Voters[self]) {", "!v.outranks(f.Voters[self]) && !(MISTAKE && v.Peer != f.Self && v.Priority == f.Voters[self].Priority) {", 100,
+	},
+	{
+		"an operator's transfer is undone", "internal/engine/placement/policy.go",
+		"f.Term != p.pinned", "(f.Term != p.pinned || MISTAKE)", 200,
+	},
+	{
+		"a failed leader gets the lead back at once", "internal/engine/placement/policy.go",
+		"!f.Now.Before(r.barredUntil)", "(MISTAKE || !f.Now.Before(r.barredUntil))", 200,
+	},
+	{
 		"nothing is synced", "internal/engine/consensus/driver.go",
 		"r.Save.Hard, r.Save.Sync)", "r.Save.Hard, r.Save.Sync && !MISTAKE)", 10,
 	},

@@ -19,6 +19,7 @@ type member struct {
 	peer   codec.PeerID
 	wish   codec.Role // the role that it asks for
 	dice   *rand.Rand
+	placed
 
 	disk    *disk.Disk
 	ledger  *disk.Ledger // the last ledger that was opened

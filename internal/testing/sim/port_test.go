@@ -69,6 +69,14 @@ func (p *process) RoundTrip(peer codec.PeerID) time.Duration {
 	return 2*(n.weather.delayMin+n.distance(p.m, other)) + n.pair(p.m, other).queued
 }
 
+// Distance returns the round trip to a connected member with the queues, and without them.
+func (p *process) Distance(peer codec.PeerID) (recent, least time.Duration) {
+	if !p.bonds[peer] {
+		return 0, 0
+	}
+	return p.RoundTrip(peer), 2 * (fair.delayMin + p.m.w.net.distance(p.m, p.m.w.byPeer[peer]))
+}
+
 // Know does nothing: the network connects all members by itself.
 func (p *process) Know([]codec.Member) {}
 

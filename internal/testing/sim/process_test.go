@@ -45,7 +45,7 @@ func newProcess(m *member) *process {
 	}
 	s := &m.w.scenario
 	p.group = actors.New(actors.Config{
-		Self: m.peer, Group: group, Ledger: p.ledger, State: p.state, Procedures: procedures, Role: m.wish, Addrs: func() []string { return nil },
+		Self: m.peer, Group: group, Ledger: p.ledger, State: p.state, Procedures: procedures, Role: m.wish, Priority: m.priority, Addrs: func() []string { return nil },
 		FromList: m.configured() && m.empty(), Voters: s.Voters, Ephemeral: s.Ephemeral>>m.number&1 == 1, Invitation: m.invitation(),
 		ServeRate: m.serveRate, Uncompressed: true, Window: s.Window, KeepLog: s.KeepLog, Bulk: 4, Prepare: s.Prepare,
 		Raft:      consensus.Config{ReplaceDead: s.ReplaceDead, Absence: s.Absence, HeartbeatTicks: s.Heartbeat, HorizonBlocks: s.Horizon},
@@ -145,6 +145,7 @@ func (p *process) told(n any) {
 	case raft.LeaderIs:
 		if n.Peer == m.peer {
 			w.leads(m, n.Term)
+			m.tookLead()
 		}
 	case coordinator.PeerDropped:
 		w.distrusted(m, w.byPeer[n.Peer], n.Err)

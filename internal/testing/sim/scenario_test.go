@@ -29,9 +29,11 @@ type Scenario struct {
 	Prepare     int64       // see actors.Config
 	Heartbeat   int         // number of ticks
 	ReplaceDead time.Duration
-	LinkRate    float64       // rate of each stream, in bytes per second
-	Links       []Link        // by member; a member beyond its end is in a local network
-	Length      time.Duration // time after which there are no more actions
+	LinkRate    float64          // rate of each stream, in bytes per second
+	Links       []Link           // by member; a member beyond its end is in a local network
+	Priorities  []codec.Priority // by member; nil: all are normal
+	Ordeal      ordeal           // of the placement of the lead, at the end
+	Length      time.Duration    // time after which there are no more actions
 	Actions     []Action
 	Users       [][]op
 }
@@ -108,6 +110,7 @@ func Draw(seed uint64) Scenario {
 	d.rights(&s)
 	d.clocks(&s)
 	d.links(&s)
+	d.priorities(&s)
 	slices.SortStableFunc(s.Actions, func(a, b Action) int { return cmp.Compare(a.At, b.At) })
 	return s
 }

@@ -107,6 +107,9 @@ func newWorld(s Scenario, f Faults) *World {
 			dice: rand.New(rand.NewPCG(s.Seed, uint64(100+i))), ticket: ticket(fmt.Sprint("member", i)),
 		}
 		m.disk.Hooks = f.Disk
+		if i < len(s.Priorities) {
+			m.priority = s.Priorities[i]
+		}
 		w.members = append(w.members, m)
 		w.byPeer[m.peer] = m
 	}
@@ -144,6 +147,7 @@ func (w *World) run() {
 func (w *World) finish() {
 	w.heal()
 	w.await("not level", w.level)
+	w.checkPlacement()
 	w.lastWrites()
 	w.await("not level after the last writes", w.level)
 	if w.failure == nil {

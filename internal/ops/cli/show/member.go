@@ -14,6 +14,7 @@ var memberColumns = []Column{
 	{Head: " "},
 	{Head: "MEMBER"},
 	{Head: "ROLE"},
+	{Head: "PRIORITY", Drop: 1},
 	{Head: "RIGHT", Drop: 1},
 	{Head: "LINK"},
 	{Head: "APPLIED", Right: true, Drop: 4},
@@ -33,9 +34,17 @@ func Members(members []logmesh.MemberStatus) *Table {
 		if m.Right != 0 { // the group is restricted
 			right = m.Right.String()
 		}
-		t.Add(mark(m), m.Peer.Short(), m.Role.String(), right, link(m), Applied(m), lag(m), entryRate(m), RTT(m.RTT), m.State, addr(m.Addrs))
+		t.Add(mark(m), m.Peer.Short(), m.Role.String(), Priority(m), right, link(m), Applied(m), lag(m), entryRate(m), RTT(m.RTT), m.State, addr(m.Addrs))
 	}
 	return t
+}
+
+// Priority returns the priority of a member. It is empty if that is normal.
+func Priority(m logmesh.MemberStatus) string {
+	if m.Priority == logmesh.PriorityNormal {
+		return ""
+	}
+	return m.Priority.String()
 }
 
 // Own returns this node as a member. It is zero before the node has joined.

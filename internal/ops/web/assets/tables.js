@@ -68,7 +68,7 @@ export function members(tbody, all, links) {
     const [who, role, right, trails, applies, rtt, how] = row.children;
     setPeer(who, m.peer, m.self ? 'this node' : '');
     text(role.firstChild, m.leader ? '★ leader' : m.role);
-    text(role.lastChild, m.state && m.state !== 'replicate' ? m.state : '');
+    text(role.lastChild, [m.priority && `${m.priority} priority`, m.state !== 'replicate' && m.state].filter(Boolean).join(', '));
     right.hidden = !m.right;
     text(right.firstChild, m.right ?? '');
     text(right.lastChild, m.ends ? `until ${date(m.ends)}` : '');
