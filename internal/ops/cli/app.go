@@ -293,6 +293,14 @@ func (a *app) limit(ctx context.Context) (context.Context, context.CancelFunc) {
 	return withTimeout(ctx, a.timeout)
 }
 
+// writeTimeout returns the limit for a write of some bytes: --timeout, whose default grows with the size.
+func (a *app) writeTimeout(bytes int) time.Duration {
+	if a.table().Lookup("timeout").Given() {
+		return a.timeout
+	}
+	return a.timeout + api.ExtraTime(int64(bytes))
+}
+
 // withTimeout is context.WithTimeout, but 0 means no limit.
 func withTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	if d <= 0 {

@@ -100,8 +100,11 @@ func (a *app) onKey(cmd *cobra.Command, do func(ctx context.Context, c *api.Clie
 }
 
 func (a *app) kvPut() *cobra.Command {
-	var file string
-	cmd := a.onKey(&cobra.Command{
+	var (
+		file string
+		cmd  *cobra.Command
+	)
+	cmd = a.onKey(&cobra.Command{
 		Use:     "put KEY VALUE",
 		Short:   "Write a value",
 		Long:    "Write a value; - reads it from standard input, --file from a file. Arguments after -- are never flags.",
@@ -118,6 +121,8 @@ func (a *app) kvPut() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		ctx, cancel := withTimeout(cmd.Context(), a.writeTimeout(len(value)))
+		defer cancel()
 		w, err := c.Put(ctx, args[0], value)
 		return a.printWrite(w, err, "written")
 	})

@@ -89,7 +89,7 @@ func (a *app) importAll(ctx context.Context, from string) (sum importSummary, er
 	}
 	defer c.Close()
 	began := time.Now()
-	p := newPipeline(ctx, setAll(c), a.timeout)
+	p := newPipeline(ctx, setAll(c), a.writeTimeout(api.MaxBatch))
 	shown, shownAt := painter{w: a.err}, began
 	lost := false
 	readErr := source.each(func(f importItem) error {
