@@ -188,3 +188,30 @@ func TestReadWithAnEndedContext(t *testing.T) {
 		require.Zero(t, x.Counts().Reads.Rounds)
 	})
 }
+
+// Far from the leader, a read waits for a small part of a round trip, and gets an answer that was requested after it began.
+func TestReadsOverlap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const trip = 320 * time.Millisecond
+		s := strongReads{sched: actor.Goroutines(t.Context().Done()), ended: t.Context()}
+		s.pace.Limit = func() int { return clientsession.MaxOverlap }
+		s.ask = func(_ codec.Message, _ time.Duration, done func(codec.Answer, error)) bool {
+			asked := codec.Index(time.Now().UnixNano())
+			time.AfterFunc(trip, func() { done(codec.Answer{Status: codec.CallOK, Index: asked}, nil) })
+			return true
+		}
+		s.join(func(codec.Index, error) {})
+		time.Sleep(2 * trip) // in a bubble
+		waits := make(chan time.Duration, 1000)
+		for range cap(waits) {
+			began := time.Now()
+			s.join(func(asked codec.Index, _ error) { waits <- time.Unix(0, int64(asked)).Sub(began) })
+			time.Sleep(time.Millisecond) // in a bubble
+		}
+		for range cap(waits) {
+			wait := <-waits
+			require.True(t, wait >= 0 && wait <= trip/10, "%v", wait)
+		}
+		require.Less(t, s.counts.Read().Rounds, uint64(110))
+	})
+}
