@@ -177,6 +177,22 @@ func (h *Handler) TakeRaft(from codec.PeerID, open codec.RaftOpen, m codec.Messa
 	return nil
 }
 
+// RaftArriving says that a peer's Raft stream brings bytes of a frame which is not whole yet. It never waits.
+func (h *Handler) RaftArriving(from codec.PeerID, open codec.RaftOpen) {
+	if v := h.g.view(); v == nil || v.Leader != from || open.To != h.g.cfg.Ledger.RaftID() {
+		return
+	}
+	select {
+	case h.frames <- struct{}{}:
+	default:
+		return // the Raft actor has enough to read
+	}
+	done := func() { <-h.frames }
+	if !h.g.send(&h.g.raft.Address, raft.Frame{Peer: from, From: open.From, Done: done}) {
+		done()
+	}
+}
+
 // RaftAnswered handles an answer on this node's Raft stream to a peer.
 func (h *Handler) RaftAnswered(from codec.PeerID, m codec.Message) {
 	switch m := m.(type) {

@@ -216,6 +216,8 @@ func (m *meshMember) HearsLog() bool { return false }
 
 func (m *meshMember) Version(codec.PeerID) uint64 { return codec.LatestVersion() }
 
+func (m *meshMember) DropAppends() {}
+
 func (m *meshMember) RoundTrip(codec.PeerID) time.Duration { return 0 }
 
 func (m *meshMember) Distance(codec.PeerID) (recent, least time.Duration) { return 0, 0 }

@@ -19,6 +19,7 @@ func (*RaftOpen) frameType() FrameType            { return TypeRaftOpen }
 func (*RaftBatch) frameType() FrameType           { return TypeRaftBatch }
 func (*NotMe) frameType() FrameType               { return TypeNotMe }
 func (*RemovedAt) frameType() FrameType           { return TypeRemovedAt }
+func (*Compressed) frameType() FrameType          { return TypeCompressed }
 func (*Progress) frameType() FrameType            { return TypeProgress }
 func (*Open) frameType() FrameType                { return TypeOpen }
 func (*AvailabilityRequest) frameType() FrameType { return TypeAvailabilityRequest }
@@ -52,6 +53,7 @@ func (*Punch) frameType() FrameType               { return TypePunch }
 
 func (*Hello) check() error       { return nil }
 func (*RaftOpen) check() error    { return nil }
+func (*Compressed) check() error  { return nil }
 func (*NotMe) check() error       { return nil }
 func (m *RemovedAt) check() error { return checkIndex(m.Index) }
 func (*Open) check() error        { return nil }

@@ -95,7 +95,7 @@ func eachField(visit func(name, key string, optional bool, typ reflect.Type)) {
 
 // messagesHash is a hash of all messages of LatestVersion: of their fields, and of
 // the limits of their frames.
-const messagesHash = "4ec21588f99db161567a2fcd9d2e23d98d0dd99c751eed07c591f72f00fc2a28"
+const messagesHash = "c31899f95136949bed5a4e8f50530f9f0b843384520927150aa2a979438b0555"
 
 // A message must not change under one version: nodes of the commit before this one
 // would refuse it.

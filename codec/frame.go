@@ -27,6 +27,8 @@ const (
 	TypeRemovedAt FrameType = 0x23
 	TypeProgress  FrameType = 0x24
 
+	TypeCompressed FrameType = 0x25
+
 	TypeOpen                FrameType = 0x30
 	TypeAvailabilityRequest FrameType = 0x31
 	TypeAvailabilityReply   FrameType = 0x32
@@ -82,6 +84,8 @@ var frameTypes = map[FrameType]struct {
 	TypeNotMe:     {"NotMe", 1 << 10},
 	TypeRemovedAt: {"RemovedAt", 1 << 10},
 	TypeProgress:  {"Progress", 1 << 10},
+
+	TypeCompressed: {"Compressed", 4 << 20},
 
 	TypeOpen:                {"Open", 1 << 10},
 	TypeAvailabilityRequest: {"AvailabilityRequest", 1 << 10},

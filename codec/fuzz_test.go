@@ -45,6 +45,7 @@ func FuzzRaftOpen(f *testing.F)            { fuzzMessage(f, TypeRaftOpen) }
 func FuzzRaftBatch(f *testing.F)           { fuzzMessage(f, TypeRaftBatch) }
 func FuzzNotMe(f *testing.F)               { fuzzMessage(f, TypeNotMe) }
 func FuzzRemovedAt(f *testing.F)           { fuzzMessage(f, TypeRemovedAt) }
+func FuzzCompressed(f *testing.F)          { fuzzMessage(f, TypeCompressed) }
 func FuzzProgress(f *testing.F)            { fuzzMessage(f, TypeProgress) }
 func FuzzOpen(f *testing.F)                { fuzzMessage(f, TypeOpen) }
 func FuzzAvailabilityRequest(f *testing.F) { fuzzMessage(f, TypeAvailabilityRequest) }

@@ -115,8 +115,16 @@ type (
 		Majority  uint32   `cbor:"9,keyasint,omitempty"` // the sender's round trip to a majority of the voters, in microseconds; 0: unknown
 		Stance    Stance   `cbor:"10,keyasint,omitempty"`
 		Successor RaftID   `cbor:"11,keyasint,omitempty"` // to which the sender hands over for its priority or distance; 0: none
+
+		// Rests says that the sender is an observer whose progress has not changed lately. Its leader may then send few heartbeats.
+		Rests bool `cbor:"12,keyasint,omitempty"`
 	}
 )
+
+// Compressed takes the place of a RaftBatch or a Propose on a far or slow link. Only bonds of version 7 carry it.
+type Compressed struct {
+	Frame []byte `cbor:"1,keyasint"` // zstd of the whole frame, with its head
+}
 
 // Open is the first frame of a sync or call stream.
 type Open struct {

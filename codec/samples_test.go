@@ -86,6 +86,7 @@ func raftSamples() []sample {
 	return []sample{
 		{"RaftOpen", &RaftOpen{Group: hashOf(0x11), Log: hashOf(0x44), Nonce: 99, From: 1<<64 - 1, To: 1 << 32}},
 		{"RaftBatch", &RaftBatch{Messages: [][]byte{{1, 2, 3}, {}, bytes.Repeat([]byte{7}, 24)}}},
+		{"Compressed", &Compressed{Frame: []byte{0x28, 0xb5, 0x2f, 0xfd}}},
 		{"RaftBatch empty", &RaftBatch{}},
 		{"NotMe", &NotMe{Asked: 23, Mine: 24}},
 		{"RemovedAt", &RemovedAt{Index: 255}},
@@ -206,6 +207,7 @@ func largest() map[FrameType]Message {
 		&Accept{MAC: hash, Log: hash, Machine: machine, Version: word},
 		&Refuse{Field: reason[:maxField], Ours: reason, Theirs: reason, Ended: index},
 		&RaftOpen{Group: hash, Log: hash, Nonce: word, From: word, To: word},
+		&Compressed{Frame: make([]byte, 4<<20-7)},
 		&RaftBatch{Messages: repeat(MaxRaftBatch, bytes.Repeat([]byte{1}, (4<<20-4)/MaxRaftBatch-3))},
 		&NotMe{Asked: word, Mine: word},
 		&RemovedAt{Index: index},

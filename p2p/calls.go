@@ -99,13 +99,6 @@ func (g *Group) ask(ctx context.Context, b *bond, m codec.Message) (*stream, err
 		}
 		q = &codec.Propose{Commands: q.Commands}
 	}
-	frames, err := codec.AppendFrame(nil, g.newOpen())
-	if err == nil {
-		frames, err = codec.AppendFrame(frames, q)
-	}
-	if err != nil {
-		return nil, err
-	}
 	select { // proposals that shared the link would all arrive late
 	case b.proposing <- struct{}{}:
 		defer func() { <-b.proposing }()
@@ -118,7 +111,7 @@ func (g *Group) ask(ctx context.Context, b *bond, m codec.Message) (*stream, err
 	}
 	s := newStream(raw, g, b)
 	defer context.AfterFunc(ctx, func() { _ = s.ResetWithError(codeClosed) })()
-	if _, err := s.Write(frames); err != nil { // without a deadline: the peer resets a question that stalls
+	if err := s.sendEntries(g.newOpen(), q); err != nil {
 		_ = s.ResetWithError(codeProtocol)
 		return nil, explain(err)
 	}
@@ -131,39 +124,26 @@ func (g *Group) Alive(name codec.PeerID) bool {
 	return err == nil && g.Version(name) != 0 && !g.net.liveness.silent(p)
 }
 
-// questionStep is the number of bytes of a question after which the deadline for the rest begins again.
-const questionStep = 16 << 10
-
-// questionReader reads a question that may take long, as long as it makes progress.
-type questionReader struct {
-	*stream
-	read int // bytes since the deadline began
-}
-
-func (r *questionReader) Read(p []byte) (int, error) {
-	n, err := r.stream.Read(p)
-	if r.read += n; r.read >= questionStep {
-		r.read = 0
-		_ = r.SetReadDeadline(time.Now().Add(r.group.net.wait.frame))
-	}
-	return n, err
-}
-
 // serveCall reads one question and writes what the Handler answers.
 func serveCall(s *stream, _ codec.RaftOpen) network.StreamErrorCode {
 	g := s.group
-	gate, from := g.strangers, io.Reader(s)
+	gate, from, questions := g.strangers, io.Reader(s), []codec.Message{
+		&codec.Join{}, &codec.Leave{}, &codec.Propose{}, &codec.ReadIndex{}, &codec.Members{}, &codec.Remove{}, &codec.Promote{}, &codec.Transfer{},
+		&codec.Retarget{}, &codec.Return{}, &codec.Restrict{}, &codec.SetRight{}, &codec.Revoke{}, &codec.Present{}, &codec.Keys{},
+	}
 	if g.linked(s.bond.peer, (*link).entitled) {
-		gate, from = g.calls, &questionReader{stream: s}
+		gate, from = g.calls, &frameReader{stream: s}
 	}
 	if !gate.enter(s.bond.peer) {
 		return codeBusy
 	}
 	defer gate.leave(s.bond.peer)
 	_ = s.SetReadDeadline(time.Now().Add(g.net.wait.frame))
-	question, _, err := receiveOne(from, nil, &codec.Join{}, &codec.Leave{}, &codec.Propose{}, &codec.ReadIndex{}, &codec.Members{},
-		&codec.Remove{}, &codec.Promote{}, &codec.Transfer{}, &codec.Retarget{}, &codec.Return{},
-		&codec.Restrict{}, &codec.SetRight{}, &codec.Revoke{}, &codec.Present{}, &codec.Keys{})
+	question, _, err := receiveOne(from, nil, append(questions, &codec.Compressed{})...)
+	if compressed, ok := question.(*codec.Compressed); ok && err == nil {
+		question = &codec.Propose{}
+		err = g.net.compressor.decompress(compressed, question)
+	}
 	if err != nil {
 		return codeProtocol
 	}

@@ -17,7 +17,7 @@ import (
 
 const (
 	// silence is the time after which a node that announces nothing more and is not connected
-	// counts as gone. Nodes announce themselves every 10 s; for passive nodes in a crowd, see crowd.go.
+	// counts as gone. Nodes announce themselves every 10 s; for the exceptions, see crowd.go and rest.go.
 	silence = 35 * time.Second
 	// acquaintances is the number of connections below which a node connects to others that
 	// announce themselves. So the network holds together when some nodes fail, and the nodes
@@ -37,6 +37,7 @@ type directory struct {
 	older   bool                  // an entry is of an older program
 	met     map[peer.ID]bool      // peers that were connected, so that their addresses are proved
 	lost    map[peer.ID]bool      // nodes whose last connection has ended; they are not listed until a new one works
+	lostAt  time.Time             // when a node was last lost
 }
 
 // An entry is a node's last announcement. It is immutable.
@@ -49,6 +50,7 @@ type entry struct {
 	groups   []codec.GroupTag
 	heard    time.Time
 	passive  bool // see isPassive
+	rests    bool // its program knows that nodes rest
 	older    bool // its program expects an announcement of each node every 10 s
 }
 
@@ -60,7 +62,7 @@ func newDirectory() *directory {
 func newEntry(p peer.ID, m *codec.Announcement, now time.Time) *entry {
 	return &entry{
 		name: m.Peer, seq: m.Seq, addrs: dialable(p, m.Addrs), tags: m.Tags, services: m.Services, groups: m.Groups, heard: now,
-		passive: isPassive(m), older: m.Version < codec.RestrictedVersion,
+		passive: isPassive(m), older: m.Version < codec.RestrictedVersion, rests: m.Version >= codec.LinkVersion,
 	}
 }
 
@@ -101,7 +103,7 @@ func (d *directory) disconnected(p peer.ID, left int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.nodes[p] != nil {
-		d.lost[p] = true
+		d.lost[p], d.lostAt = true, time.Now()
 	}
 }
 
@@ -162,6 +164,13 @@ func (d *directory) all() map[peer.ID]*entry {
 		delete(out, p)
 	}
 	return out
+}
+
+// lostLately reports whether the last connection to a node has ended within the time silence.
+func (d *directory) lostLately() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return time.Since(d.lostAt) < silence
 }
 
 // find returns the entry of a peer, or nil, and whether the peer was connected before.

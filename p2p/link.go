@@ -3,6 +3,7 @@ package p2p
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -42,17 +43,17 @@ type link struct {
 	poke      chan struct{}  // makes the keeper try now
 	changed   chan struct{}  // closed, and replaced, when bond changes
 
-	bond    *bond    // nil: none
-	ended   uint32   // number of ended bonds
-	attempt *attempt // our current attempt to bond; nil: none
-	failing failing  // the cause of the last failed attempts
-	place   *place   // of the last bond; nil: there was none
-	raft    *sender  // of this bond
+	bond    *bond                      // nil: none
+	ended   uint32                     // number of ended bonds
+	attempt *attempt                   // our current attempt to bond; nil: none
+	failing failing                    // the cause of the last failed attempts
+	place   *place                     // of the last bond; nil: there was none
+	raft    map[protocol.ID]*raftQueue // of the senders of this bond
 	serving map[protocol.ID]*stream
 }
 
 // bond is the proof that a peer knows the group key. It is immutable except for
-// log, which Group.mu guards.
+// slowAt, and for log, which Group.mu guards.
 type bond struct {
 	peer     peer.ID
 	name     codec.PeerID
@@ -64,6 +65,8 @@ type bond struct {
 	cancel   context.CancelFunc
 
 	proposing chan struct{} // holds a token while a proposal is written
+
+	slowAt atomic.Pointer[time.Time] // of the last write that showed a slow link
 }
 
 // attempt is one attempt to bond as dialer. All callers that need the bond wait
@@ -81,7 +84,7 @@ func (g *Group) link(p peer.ID) *link {
 		l = &link{
 			peer: p, name: encodePeer(p),
 			poke: make(chan struct{}, 1), changed: make(chan struct{}),
-			serving: map[protocol.ID]*stream{},
+			raft: map[protocol.ID]*raftQueue{}, serving: map[protocol.ID]*stream{},
 		}
 		g.links[p] = l
 	}
@@ -242,7 +245,7 @@ func (g *Group) unbond(p peer.ID, b *bond) {
 func (g *Group) endLocked(l *link) {
 	l.bond.cancel()
 	g.net.bonds.ended.Add(1)
-	l.raft = nil
+	clear(l.raft)
 	l.ended++
 	l.heard = time.Now()
 	l.setBond(nil)

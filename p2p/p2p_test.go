@@ -39,6 +39,7 @@ type recorder struct {
 	raft     []codec.Message
 	opens    []codec.RaftOpen
 	answers  []codec.Message
+	arriving int
 
 	sync   func(from codec.PeerID, s Stream)
 	heard  func(m codec.Message) []codec.Message
@@ -102,6 +103,12 @@ func (r *recorder) RaftReceived(_ codec.PeerID, open codec.RaftOpen, m codec.Mes
 		return r.heard(m)
 	}
 	return nil
+}
+
+func (r *recorder) RaftArriving(codec.PeerID, codec.RaftOpen) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.arriving++
 }
 
 func (r *recorder) RaftAnswered(_ codec.PeerID, m codec.Message) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/logmesh/logmesh/codec"
 )
@@ -14,6 +15,8 @@ import (
 // dropped the message, because there is no bond or the queue is full. A full
 // queue first drops old droppable messages. m must not change afterwards. A
 // queued message can still be lost with its stream.
+//
+// Droppable messages are signs of life. They have their own stream if the peer knows it, and then overtake the others.
 func (g *Group) SendRaft(to codec.PeerID, from, id codec.RaftID, m codec.Message, droppable bool) bool {
 	p, err := decodePeer(to)
 	if err != nil {
@@ -25,24 +28,42 @@ func (g *Group) SendRaft(to codec.PeerID, from, id codec.RaftID, m codec.Message
 		g.mu.Unlock()
 		return false
 	}
-	if l.raft == nil {
-		l.raft = &sender{group: g, bond: l.bond, queue: newRaftQueue()}
-		g.wg.Go(l.raft.run)
+	proto := protoRaft
+	if droppable && l.bond.version >= codec.LinkVersion {
+		proto = protoHeartbeat
 	}
-	q := l.raft.queue
+	q := l.raft[proto]
+	if q == nil {
+		q = newRaftQueue()
+		l.raft[proto] = q
+		g.wg.Go((&sender{group: g, bond: l.bond, proto: proto, queue: q}).run)
+	}
 	g.mu.Unlock()
 	return q.push(newOutgoing(from, id, m, droppable))
+}
+
+// DropAppends drops the large messages that wait for the Raft streams. A node calls it when it leads no more: on a slow
+// link they would delay its votes, and the election of the next leader.
+func (g *Group) DropAppends() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, l := range g.links {
+		if q := l.raft[protoRaft]; q != nil {
+			q.dropLarge()
+		}
+	}
 }
 
 // drainTime limits the pause in a peer's messages while its stream moves. It is shorter than an election timeout.
 const drainTime = 500 * time.Millisecond
 
-// sender writes the Raft stream to one peer while there is a bond. It opens a new
+// sender writes a Raft stream to one peer while there is a bond. It opens a new
 // stream when the old one ends or is superseded, or the raft ids change.
 type sender struct {
 	// set once
 	group *Group
 	bond  *bond
+	proto protocol.ID
 	queue *raftQueue
 
 	// owned by run
@@ -80,6 +101,7 @@ func (s *sender) run() {
 			continue
 		}
 		s.group.net.log.Debug("raft stream failed", "peer", s.bond.name, "err", err)
+		s.queue.dropLarge() // the peer would reject the appends behind a lost one
 		s.close()
 		if !sleep(s.bond.ctx, waits.wait()) {
 			return
@@ -91,7 +113,10 @@ func (s *sender) write(o outgoing) error {
 	if err := s.open(o.from, o.to); err != nil {
 		return err
 	}
-	return explain(s.out.send(o.m))
+	if s.proto == protoHeartbeat {
+		return explain(s.out.send(o.m))
+	}
+	return explain(s.out.sendEntries(o.m))
 }
 
 // open opens a stream for the pair of ids if there is none.
@@ -104,7 +129,7 @@ func (s *sender) open(from, to codec.RaftID) error {
 		}
 	}
 	s.close()
-	out, err := s.group.openStream(s.bond.ctx, s.bond, protoRaft,
+	out, err := s.group.openStream(s.bond.ctx, s.bond, s.proto,
 		&codec.RaftOpen{Group: s.group.id, Log: s.group.cfg.Log(), Nonce: rand.Uint64(), From: from, To: to})
 	if err != nil {
 		return err
@@ -153,6 +178,9 @@ func (g *Group) readAnswers(s *stream) {
 // serveRaft reads a peer's Raft stream. A second one replaces the first.
 func serveRaft(s *stream, open codec.RaftOpen) network.StreamErrorCode {
 	defer s.group.replaceStream(s)()
+	if s.Protocol() == protoRaft {
+		s.arriving = func() { s.group.cfg.Handler.RaftArriving(s.bond.name, open) }
+	}
 	var m codec.Message = &open
 	for {
 		for _, answer := range s.group.cfg.Handler.RaftReceived(s.bond.name, open, m) {
@@ -161,7 +189,15 @@ func serveRaft(s *stream, open codec.RaftOpen) network.StreamErrorCode {
 			}
 		}
 		var err error
-		if m, err = s.next(&codec.RaftBatch{}, &codec.Progress{}); err != nil {
+		m, err = s.next(&codec.RaftBatch{}, &codec.Progress{}, &codec.Compressed{})
+		if compressed, ok := m.(*codec.Compressed); ok && err == nil {
+			m = &codec.RaftBatch{}
+			err = s.group.net.compressor.decompress(compressed, m)
+		}
+		if _, ok := m.(*codec.RaftBatch); ok && s.Protocol() == protoHeartbeat {
+			s.group.net.liveness.beats(s.bond.peer)
+		}
+		if err != nil {
 			s.group.net.log.Debug("raft stream ended", "peer", s.bond.name, "err", err)
 			return codeProtocol
 		}

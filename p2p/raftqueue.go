@@ -12,6 +12,7 @@ const (
 	queueBytes     = 32 << 20
 	queueDroppable = 64 // heartbeats and similar messages, which newer ones replace
 	batchBytes     = 1 << 20
+	largeBytes     = 4 << 10 // of a message; only appends with commands are larger
 )
 
 // outgoing is a queued RaftBatch or Progress.
@@ -67,6 +68,18 @@ func (q *raftQueue) push(o outgoing) bool {
 	}
 	kick(q.wake)
 	return true
+}
+
+// dropLarge drops the messages above largeBytes.
+func (q *raftQueue) dropLarge() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.items = slices.DeleteFunc(q.items, func(o outgoing) bool {
+		if o.size > largeBytes {
+			q.forget(o)
+		}
+		return o.size > largeBytes
+	})
 }
 
 func (q *raftQueue) forget(o outgoing) {

@@ -119,10 +119,19 @@ func (c *countingConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// muxedConn gives access to its countingConn.
+// muxedConn gives access to its countingConn, and lets its streams take turns.
 type muxedConn struct {
 	network.MuxedConn
 	counts *countingConn
+	turns  *turns
+}
+
+func (c *muxedConn) OpenStream(ctx context.Context) (network.MuxedStream, error) {
+	return c.turns.stream(c.MuxedConn.OpenStream(ctx))
+}
+
+func (c *muxedConn) AcceptStream() (network.MuxedStream, error) {
+	return c.turns.stream(c.MuxedConn.AcceptStream())
 }
 
 func (c *muxedConn) As(target any) bool {
@@ -139,11 +148,12 @@ func (m muxer) NewConn(c net.Conn, isServer bool, scope network.PeerScope) (netw
 	if !ok {
 		return nil, fmt.Errorf("a connection of the type %T does not count its bytes", c)
 	}
-	muxed, err := m.Transport.NewConn(c, isServer, scope)
+	below := &turns{Conn: c}
+	muxed, err := m.Transport.NewConn(below, isServer, scope)
 	if err != nil {
 		return nil, err
 	}
-	return &muxedConn{muxed, counted.counts}, nil
+	return &muxedConn{muxed, counted.counts, below}, nil
 }
 
 // beat sends a sign of life to a peer that sends much over TCP and gets nothing back. The peer's own pings wait behind

@@ -22,11 +22,17 @@ type deadlines struct{ bond, open, frame, write, cut, who time.Duration }
 var usualDeadlines = deadlines{
 	bond:  10 * time.Second, // a whole bond exchange: four frames
 	open:  10 * time.Second, // the first frame, and opening a stream
-	frame: 30 * time.Second, // the rest of a frame after its first byte
-	write: 20 * time.Second, // the write of one frame
+	frame: 30 * time.Second, // each step of a frame after its first byte
+	write: 20 * time.Second, // the write of one step of a frame
 	cut:   time.Second,      // before closing the connection to a peer that got the reason
 	who:   helloTime,        // until a process that does not say who it is counts as gone
 }
+
+// A large frame may take minutes on a slow link. So its deadline begins again after each step of this many bytes.
+const (
+	readStep  = 16 << 10
+	writeStep = 64 << 10
+)
 
 // stream is a stream of a group with a buffered reader. It ends with the bond on
 // which it was opened.
@@ -40,11 +46,12 @@ type stream struct {
 	unbind func() bool // the end of the bond no longer resets the stream
 
 	superseded <-chan struct{} // see paths.superseded
+	arriving   func()          // is called while the bytes of a frame arrive slowly; may be nil
 }
 
 func newStream(s network.Stream, g *Group, b *bond) *stream {
 	buffer := 64 << 10
-	if proto := s.Protocol(); proto == protoCall || proto == protoReply { // one frame in each direction
+	if proto := s.Protocol(); proto == protoCall || proto == protoReply || proto == protoHeartbeat { // few or small frames
 		buffer = 1 << 10
 	}
 	return &stream{
@@ -103,10 +110,18 @@ func (s *stream) send(all ...codec.Message) (err error) {
 		}
 	}
 	s.out = keep(frames)
-	_ = s.SetWriteDeadline(time.Now().Add(s.group.net.wait.write))
-	_, err = s.Write(frames)
-	_ = s.SetWriteDeadline(time.Time{})
-	return err
+	return s.writeFrames(frames)
+}
+
+func (s *stream) writeFrames(frames []byte) error {
+	defer s.SetWriteDeadline(time.Time{}) //nolint:errcheck // it fails only on a closed stream
+	for step := range slices.Chunk(frames, writeStep) {
+		_ = s.SetWriteDeadline(time.Now().Add(s.group.net.wait.write))
+		if _, err := s.Write(step); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // keep returns buf for the next frame, or nil if a rare large frame made it large.
@@ -125,10 +140,33 @@ func (s *stream) next(one ...codec.Message) (codec.Message, error) {
 		return nil, err
 	}
 	_ = s.SetReadDeadline(time.Now().Add(s.group.net.wait.frame))
-	m, body, err := receiveOne(s, s.in, one...)
+	m, body, err := receiveOne(&frameReader{stream: s, toldAt: time.Now()}, s.in, one...)
 	_ = s.SetReadDeadline(time.Time{})
 	s.in = keep(body)
 	return m, err
+}
+
+// arrivingEvery is the interval of the calls of stream.arriving.
+const arrivingEvery = 100 * time.Millisecond
+
+// frameReader reads a frame for as long as that makes progress.
+type frameReader struct {
+	*stream
+	read   int       // bytes since the deadline began
+	toldAt time.Time // of the last call of arriving, or of the frame's first byte
+}
+
+func (r *frameReader) Read(p []byte) (int, error) {
+	n, err := r.stream.Read(p)
+	if r.read += n; r.read >= readStep {
+		r.read = 0
+		_ = r.SetReadDeadline(time.Now().Add(r.group.net.wait.frame))
+	}
+	if r.arriving != nil && n > 0 && n < len(p) && time.Since(r.toldAt) >= arrivingEvery {
+		r.toldAt = time.Now()
+		r.arriving()
+	}
+	return n, err
 }
 
 // receiveOne reads a frame into that of the messages which has its type. It returns the
@@ -239,7 +277,7 @@ func (n *Net) groupServer(handle func(*stream, codec.RaftOpen) network.StreamErr
 }
 
 func readOpen(s network.Stream) (open codec.RaftOpen, err error) {
-	if s.Protocol() == protoRaft {
+	if s.Protocol() == protoRaft || s.Protocol() == protoHeartbeat {
 		err = receive(s, &open)
 		return open, err
 	}

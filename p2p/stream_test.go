@@ -78,7 +78,7 @@ func TestRaftStream(t *testing.T) {
 	b := start(t, 2, nil, a)
 	bonded(t, a, b)
 	require.True(t, b.group.SendRaft(a.id(), 20, 10, &codec.RaftBatch{Messages: [][]byte{{1, 2}}}, false))
-	require.True(t, b.group.SendRaft(a.id(), 20, 10, &codec.Progress{Blocks: 5}, true))
+	require.True(t, b.group.SendRaft(a.id(), 20, 10, &codec.Progress{Blocks: 5}, false))
 	a.until(t, "two messages", func() bool { return len(a.raft) == 2 })
 	require.Equal(t, []codec.Message{&codec.RaftBatch{Messages: [][]byte{{1, 2}}}, &codec.Progress{Blocks: 5}}, a.raft)
 	require.Len(t, a.opens, 1)
@@ -91,6 +91,38 @@ func TestRaftStream(t *testing.T) {
 	require.True(t, b.group.SendRaft(a.id(), 20, 11, &codec.RaftBatch{Messages: [][]byte{{3}}}, false))
 	a.until(t, "a second opening", func() bool { return len(a.opens) == 2 && len(a.raft) == 3 })
 	require.Equal(t, codec.RaftID(11), a.opens[1].To)
+}
+
+// The Handler hears of the bytes of a frame that arrives slowly.
+func TestRaftFrameArrivesSlowly(t *testing.T) {
+	a := start(t, 1, nil)
+	b := start(t, 2, nil, a)
+	bonded(t, a, b)
+	s, err := b.group.openStream(t.Context(), b.group.bond(a.net.id), protoRaft, &codec.RaftOpen{Group: a.group.id, Log: logID(1), From: 1, To: 2})
+	require.NoError(t, err)
+	defer s.Close() //nolint:errcheck // the test has ended
+	frame, err := codec.AppendFrame(nil, &codec.RaftBatch{Messages: [][]byte{make([]byte, 100_000)}})
+	require.NoError(t, err)
+	require.Eventually(t, func() bool {
+		_, _ = s.Write(frame[:1]) // the end of the test checks it
+		frame = frame[1:]
+		return see(a.recorder, func() bool { return a.arriving > 1 })
+	}, patience, tick)
+	require.Empty(t, see(a.recorder, func() []codec.Message { return a.raft }))
+	require.NoError(t, s.writeFrames(frame))
+	a.until(t, "the message", func() bool { return len(a.raft) == 1 })
+}
+
+// A node that leads no more drops its large appends. Its small messages stay.
+func TestDropLarge(t *testing.T) {
+	q := newRaftQueue()
+	for _, size := range []int{1, 100_000, 2} {
+		q.push(newOutgoing(1, 2, &codec.RaftBatch{Messages: [][]byte{make([]byte, size)}}, false))
+	}
+	q.dropLarge()
+	o, _ := q.take()
+	require.Equal(t, &codec.RaftBatch{Messages: [][]byte{{0}, {0, 0}}}, o.m)
+	require.Zero(t, q.bytes)
 }
 
 // Every queued message arrives, in order, while there is a bond.

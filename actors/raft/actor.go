@@ -53,7 +53,7 @@ type (
 	Frame struct {
 		Peer    codec.PeerID
 		From    codec.RaftID
-		Message codec.Message
+		Message codec.Message // nil: it is still arriving
 		Done    func()
 	}
 	// Call is a request of this node or of a peer. Reply is called once.

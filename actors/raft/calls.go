@@ -68,6 +68,8 @@ func (r *raftActor) propose(m replay.Proposal) {
 // nothing here and the later ones of its batch are dropped.
 func (r *raftActor) frame(m Frame) {
 	switch q := m.Message.(type) {
+	case nil:
+		r.core.Arriving(m.Peer, m.From)
 	case *codec.Progress:
 		r.progress.received(m.Peer, m.From, *q, m.Peer == r.seen.leader)
 		r.placer.received(m.Peer, m.From, q)

@@ -25,6 +25,7 @@ type progress struct {
 	sentAt  time.Time
 	reports map[codec.RaftID]Report // it is replaced and never changed, so that views can share it
 	rate    commitRate
+	resting resting
 }
 
 // hurry lets the next call of send report at once.
@@ -53,6 +54,13 @@ func (p *progress) send(config codec.Configuration, leads bool) {
 			continue
 		}
 		report, version := *q, p.Network.Version(m.Peer)
+		if version >= codec.LinkVersion && (own.Role == codec.RoleObserver || m.Role == codec.RoleObserver) {
+			due, rests := p.resting.next(m.Peer, report, p.core.LeaderPeer(), now)
+			if !due {
+				continue
+			}
+			report.Rests = rests && own.Role == codec.RoleObserver
+		}
 		if leads || passesOn && version >= codec.RestrictedVersion {
 			report.Time = group
 		}

@@ -61,7 +61,7 @@ func newRaftActor(a *Actor, env actor.Env, cfg Config) *raftActor {
 		cfg.Coordinator.Send(w)
 	})
 	r.joiner = joiner{base: b, role: cfg.Role, addrs: cfg.Addrs, doubt: r.removal.doubt}
-	r.progress = progress{base: b, state: cfg.State, replay: cfg.Replay}
+	r.progress = progress{base: b, state: cfg.State, replay: cfg.Replay, resting: resting{}}
 	r.policy = policy{base: b, rules: cfg.Rules, send: cfg.Write, facts: r.facts}
 	r.removal = removal{base: b, cause: func(at codec.Index) error { return cfg.Removed(at, r.members().Restricted) }}
 	r.disks, r.handOver = disks{base: b}, handOver{base: b}
@@ -212,6 +212,7 @@ func (r *raftActor) tick(count int) {
 	r.duplicate.tick(now, r.isCounted())
 	r.core.Suspend(r.duplicate.suspends())
 	r.core.Replaced(r.Network.Replaced())
+	r.core.RoundTrips(r.Network.RoundTrip)
 	for range count {
 		r.core.Tick()
 	}
@@ -251,6 +252,7 @@ func (r *raftActor) lookAround() {
 // bond tells the core that a member's connection came or went.
 func (r *raftActor) bond(peer codec.PeerID, up bool) {
 	r.quorum.bondChanged(peer)
+	r.progress.resting.bondChanged(peer)
 	for _, m := range r.core.Configuration().Members {
 		if m.Peer != peer { // a peer has more than one id for a moment, when it came back without its directory
 			continue

@@ -90,6 +90,9 @@ func (r *raftActor) react() {
 		term = v.Term
 	}
 	if term != r.seen.term {
+		if term == 0 {
+			r.Network.DropAppends()
+		}
 		r.seen.term, r.seen.after = term, v.Last // the last entry is of the new term
 		r.policy.abandonWrite()
 		r.progress.hurry() // the members need the group's time

@@ -29,8 +29,10 @@ type member struct {
 	raft int // messages
 }
 
-func (m *member) Bonded(codec.PeerID, codec.LogID, bool) {}
-func (m *member) Unbonded(codec.PeerID)                  {}
+func (m *member) Bonded(codec.PeerID, codec.LogID, bool)  {}
+func (m *member) Unbonded(codec.PeerID)                   {}
+func (*member) RaftArriving(codec.PeerID, codec.RaftOpen) {}
+
 func (m *member) RaftReceived(_ codec.PeerID, _ codec.RaftOpen, x codec.Message) []codec.Message {
 	if _, ok := x.(*codec.Progress); ok {
 		m.mu.Lock()

@@ -182,6 +182,8 @@ func (s *site) Bonded(codec.PeerID, codec.LogID, bool)          {}
 func (s *site) Unbonded(codec.PeerID)                           { s.unbonds.Add(1) }
 func (s *site) AvailabilityAsked(req codec.AvailabilityRequest) { s.asked.Store(req.Nonce) }
 
+func (*site) RaftArriving(codec.PeerID, codec.RaftOpen) {}
+
 func (s *site) RaftReceived(_ codec.PeerID, _ codec.RaftOpen, m codec.Message) []codec.Message {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -20,6 +20,7 @@ type Port interface {
 	Bonds() []codec.PeerID
 	Broadcast(req codec.AvailabilityRequest) error
 	SendRaft(to codec.PeerID, from, id codec.RaftID, m codec.Message, droppable bool) bool
+	DropAppends()
 	Know(members []codec.Member)
 	Replaced() []codec.PeerID
 	Configured() []ConfiguredPeer

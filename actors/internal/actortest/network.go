@@ -101,6 +101,9 @@ func (n *Network) Distance(codec.PeerID) (recent, least time.Duration) { return 
 // Alive implements actor.Network.
 func (n *Network) Alive(codec.PeerID) bool { return false }
 
+// DropAppends implements actor.Network.
+func (n *Network) DropAppends() {}
+
 // Know implements actor.Network.
 func (n *Network) Know(members []codec.Member) {
 	if n.OnKnow != nil {

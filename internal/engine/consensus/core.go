@@ -52,6 +52,7 @@ type Core struct {
 	seenAt  map[codec.RaftID]uint64
 	former  map[codec.RaftID]former // the removals in members that this Core has applied in a restricted group
 	roster  roster
+	timer   timer
 	heardAt uint64 // tick of the last message from lead, or in which lead became known
 	leadership
 }
@@ -161,7 +162,7 @@ func (c *Core) Tick() {
 		c.now++
 		c.pace = append(c.pace[max(0, len(c.pace)+1-int(c.cfg.ticks(machineLag))):], c.commit)
 		if !c.suspended {
-			c.rn.Tick()
+			c.tickLibrary()
 		}
 		c.drain()
 		c.observe()

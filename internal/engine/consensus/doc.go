@@ -24,6 +24,7 @@
 //   - A MsgSnap is metadata only. The Core holds it until a catch-up has fetched the blocks up to its index from all members, and then steps it.
 //   - The leader manages the membership, one change at a time. It adds joiners as learners,
 //     promotes standbys up to the target, replaces dead voters, and makes the changes of operators.
+//   - The election timeout follows the links, and an append that is still arriving counts as a heartbeat.
 //   - Reads share heartbeat rounds.
 //   - Followers learn of a commit with the next entries, if these come soon. Otherwise the caller must call Driver.Notify.
 //   - In a large group, the leader joins its appends to observers, so that their number does not slow down writes.

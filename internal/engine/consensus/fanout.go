@@ -24,6 +24,9 @@ const (
 	// These are the ticks between two heartbeats to a member without a vote. Elections and reads do not need its answers.
 	learnerBeat  = 3
 	observerBeat = 10 // in a large group
+	restBeat     = 35 // for an observer that rests
+	// observerTimeout is the silence after which an observer has lost its leader. A heartbeat can be lost and repaired in this time.
+	observerTimeout = 50
 )
 
 // fanout has the observers for which an append waits.
@@ -131,7 +134,9 @@ func (c *Core) beats(to codec.RaftID) bool {
 		return true
 	}
 	p, every := c.peer(to), uint64(learnerBeat)
-	if c.crowds(to) {
+	if p.report.Rests && p.report.RaftApplied >= c.last() {
+		every = restBeat
+	} else if c.crowds(to) {
 		every = observerBeat
 	}
 	if p.beatAt != 0 && c.now-p.beatAt < every {

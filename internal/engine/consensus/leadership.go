@@ -54,10 +54,11 @@ type peer struct {
 	grewAt     uint64         // tick in which match last grew
 	beatAt     uint64         // tick of the last heartbeat to a member without a vote; 0: none
 	askedAt    uint64         // tick of its last write or strong read; 0: never
-	delayed    *delayed       // nil: no append waits
-	demoted    bool           // it has lost its vote in this leadership
-	superseded bool           // its peer joined under another id
-	leaving    uint64         // tick at which the request to remove it expires; 0: there is none
+	transfer   transfer
+	delayed    *delayed // nil: no append waits
+	demoted    bool     // it has lost its vote in this leadership
+	superseded bool     // its peer joined under another id
+	leaving    uint64   // tick at which the request to remove it expires; 0: there is none
 }
 
 // pin keeps the horizon below an index for a limited time, for a joining peer.
@@ -85,8 +86,9 @@ func (c *Core) heard(from codec.RaftID) {
 	if !c.leading() {
 		return
 	}
-	if _, ok := c.members.Member(from); ok {
+	if m, ok := c.members.Member(from); ok {
 		c.peer(from).heardAt = c.now
+		c.watchTransfer(m)
 	}
 }
 
@@ -127,7 +129,10 @@ func (c *Core) silent(id codec.RaftID) uint64 {
 
 // active reports whether a member was heard within two election timeouts.
 func (c *Core) active(id codec.RaftID) bool {
-	return c.silent(id) <= 2*electionTicks
+	if p := c.peers[id]; p != nil && p.report.Rests {
+		return c.silent(id) <= restBeat+2*c.timeout()
+	}
+	return c.silent(id) <= 2*c.timeout()
 }
 
 // heardLately reports whether a member was heard within two election timeouts,

@@ -310,7 +310,7 @@ func (c *Core) ready(m codec.Member) (a codec.Answer, ready bool) {
 // notYet refuses a request because members are silent. A new leader does not know
 // yet which members are alive, so it lets the caller ask again.
 func (c *Core) notYet(why string) codec.Answer {
-	if c.now-c.since <= 2*electionTicks {
+	if c.now-c.since <= 2*c.timeout() {
 		return unavailable("the leader is new, and as yet " + why)
 	}
 	return refused("%s", why)

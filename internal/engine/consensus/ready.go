@@ -172,6 +172,7 @@ func (c *Core) gatherMessages(b *batch, messages []*raftpb.Message) {
 		case raftpb.MsgHeartbeatResp, raftpb.MsgTimeoutNow:
 			b.Now = append(b.Now, newMessage(m))
 		case raftpb.MsgApp:
+			c.limitProbe(m)
 			c.sendAppend(b, m)
 		case raftpb.MsgHeartbeat:
 			if c.beats(codec.RaftID(m.GetTo())) {

@@ -217,7 +217,7 @@ func (c *Core) Bond(id codec.RaftID, up bool) {
 		if up {
 			c.rn.ReportSnapshot(uint64(id), raft.SnapshotFailure)
 			if p := c.peers[id]; p != nil {
-				p.pending = 0
+				p.pending, p.report.Rests = 0, false
 			}
 		}
 		if id == c.unpause.leader {
@@ -242,7 +242,8 @@ func (c *Core) SendFailed(to codec.RaftID, snapshot bool) {
 
 // Progressed handles a member's progress report. Most of it is for the leader.
 func (c *Core) Progressed(from codec.RaftID, p codec.Progress) {
-	if _, ok := c.members.Member(from); !ok || c.failed != nil {
+	sender, ok := c.members.Member(from)
+	if !ok || c.failed != nil {
 		return
 	}
 	c.seenAt[from] = c.now
@@ -250,6 +251,7 @@ func (c *Core) Progressed(from codec.RaftID, p codec.Progress) {
 		return
 	}
 	peer := c.peer(from)
+	p.Rests = p.Rests && sender.Role == codec.RoleObserver
 	if p.PendingSnapshot != 0 && (p.PendingSnapshot != peer.report.PendingSnapshot || p.Blocks > peer.report.Blocks) {
 		peer.moved = c.now
 	}

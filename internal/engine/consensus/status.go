@@ -51,7 +51,11 @@ var stateNames = [...]string{tracker.StateProbe: "probe", tracker.StateReplicate
 // leader stands for election. A standby or observer never does, and the library would
 // report the dead leader for ever.
 func (c *Core) leader() codec.RaftID {
-	if !c.leading() && c.now-c.heardAt > 3*electionTicks {
+	timeout := 3 * c.timeout()
+	if m, _ := c.members.Member(c.cfg.ID); m.Role == codec.RoleObserver {
+		timeout = max(observerTimeout, restBeat+c.timeout())
+	}
+	if !c.leading() && c.now-c.heardAt > timeout {
 		return 0
 	}
 	return c.lead

@@ -151,7 +151,7 @@ func (c *Core) surplus(dead *codec.Member) (change, string, bool) {
 	if dead != nil {
 		return demote(*dead), "it is dead", true
 	}
-	if c.now-c.since <= 2*electionTicks {
+	if c.now-c.since <= 2*c.timeout() {
 		return change{}, "", false
 	}
 	if silent := c.unheard(c.members); len(silent) > 0 {

@@ -7,7 +7,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// maxUnsent limits the bytes that wait in a socket, because a heartbeat has to wait behind them. The kernel would take megabytes.
+const maxUnsent = 32 << 10
+
 func tune(fd uintptr) {
+	_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent)
 	_ = preferBBR(int(fd)) // CheckBBR tells the reason
 }
 

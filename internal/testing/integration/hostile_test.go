@@ -147,6 +147,8 @@ func (*hostile) AvailabilityReplied(codec.PeerID, codec.AvailabilityReply) {}
 func (*hostile) RaftAnswered(codec.PeerID, codec.Message)                  {}
 func (*hostile) ServeSync(_ codec.PeerID, s p2p.Stream)                    { _ = s.Reset() }
 
+func (*hostile) RaftArriving(codec.PeerID, codec.RaftOpen) {}
+
 func (h *hostile) RaftReceived(codec.PeerID, codec.RaftOpen, codec.Message) []codec.Message {
 	h.told.Add(1)
 	return []codec.Message{&codec.RemovedAt{Index: 1 << 40}}

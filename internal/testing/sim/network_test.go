@@ -27,9 +27,10 @@ var fair = weather{delayMin: 500 * time.Microsecond, delayMax: 3 * time.Millisec
 // link is one direction between two members. It has its own random source, so that its
 // events depend little on other links.
 type link struct {
-	dice      *rand.Rand
-	cuts      int // number of actions that cut it now; messages are then lost
-	datagrams flow
+	dice       *rand.Rand
+	cuts       int // number of actions that cut it now; messages are then lost
+	datagrams  flow
+	heartbeats flow // they overtake the datagrams
 }
 
 // pair is the bond of two members: an authenticated connection.
@@ -107,14 +108,19 @@ func (n *network) ping(p *pair) {
 
 // datagram runs arrive at the receiver of size bytes: once, twice, or never.
 func (n *network) datagram(from, to *member, size int, arrive func(*process)) {
+	n.datagramIn(&n.link(from, to).datagrams, from, to, size, arrive)
+}
+
+// datagramIn is datagram in a flow of the link.
+func (n *network) datagramIn(f *flow, from, to *member, size int, arrive func(*process)) {
 	l := n.link(from, to)
 	switch {
-	case l.dice.Float64() < n.weather.loss || l.datagrams.bytes > sendBuffer:
+	case l.dice.Float64() < n.weather.loss || f.bytes > sendBuffer:
 		return
 	case l.dice.Float64() < n.weather.double:
-		n.carry(&l.datagrams, from, to, size, arrive)
+		n.carry(f, from, to, size, arrive)
 	}
-	n.carry(&l.datagrams, from, to, size, arrive)
+	n.carry(f, from, to, size, arrive)
 }
 
 // carry sends size bytes in a flow, and runs arrive at the receiver, unless the link is cut.

@@ -77,6 +77,9 @@ func (p *process) Distance(peer codec.PeerID) (recent, least time.Duration) {
 	return p.RoundTrip(peer), 2 * (fair.delayMin + p.m.w.net.distance(p.m, p.m.w.byPeer[peer]))
 }
 
+// DropAppends does nothing: the messages that wait are few and small.
+func (p *process) DropAppends() {}
+
 // Know does nothing: the network connects all members by itself.
 func (p *process) Know([]codec.Member) {}
 
@@ -111,7 +114,7 @@ func (p *process) Reply(to codec.PeerID, r codec.AvailabilityReply, _ time.Durat
 
 // SendRaft puts a frame on the Raft stream to a member. It returns false without a
 // bond.
-func (p *process) SendRaft(to codec.PeerID, from, id codec.RaftID, m codec.Message, _ bool) bool {
+func (p *process) SendRaft(to codec.PeerID, from, id codec.RaftID, m codec.Message, droppable bool) bool {
 	if !p.bonds[to] || p.crashes(beforeSend) {
 		return false
 	}
@@ -121,7 +124,14 @@ func (p *process) SendRaft(to codec.PeerID, from, id codec.RaftID, m codec.Messa
 	}
 	p.gives(w.byPeer[to], "a frame of a Raft stream")
 	open, data := codec.RaftOpen{From: from, To: id}, w.encode(m)
-	w.net.datagram(p.m, w.byPeer[to], len(data), func(other *process) {
+	l := w.net.link(p.m, w.byPeer[to])
+	f := &l.datagrams
+	if droppable {
+		f = &l.heartbeats
+	} else if f.bytes > packetSize { // an earlier frame is on its way
+		w.net.carry(&l.heartbeats, p.m, w.byPeer[to], 0, func(other *process) { other.group.Handler().RaftArriving(p.m.peer, open) })
+	}
+	w.net.datagramIn(f, p.m, w.byPeer[to], len(data), func(other *process) {
 		other.heard[p.m] = w.time.now
 		in := fresh(m)
 		w.decode(data, in)

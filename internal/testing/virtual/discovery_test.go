@@ -72,6 +72,8 @@ func (idle) ServeSync(codec.PeerID, p2p.Stream)                               {}
 func (idle) RaftAnswered(codec.PeerID, codec.Message)                         {}
 func (idle) Called(context.Context, codec.PeerID, codec.Message) codec.Answer { return codec.Answer{} }
 
+func (idle) RaftArriving(codec.PeerID, codec.RaftOpen) {}
+
 func (idle) RaftReceived(codec.PeerID, codec.RaftOpen, codec.Message) []codec.Message {
 	return nil
 }
