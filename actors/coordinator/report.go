@@ -51,7 +51,7 @@ func (r *reporter) status(s *session) *status.SyncStatus {
 	st := s.plan.Status()
 	st.Started, st.Moved, st.Entries, st.Counts.StrayFrames = s.started, s.storedAt, s.stored, s.stray.Load()
 	st.Finished = false // the plan may have ended: the session goes on until the ledger has what it brought
-	if a := s.agree; a != nil {
+	if a := s.agree; a != nil && s.state == nil {
 		var root codec.SizedRoot
 		root, st.ProvedBy, _ = a.Agreed()
 		st.Root, st.RootOf, st.Voters = root.Root, root.Blocks, len(a.Voters())

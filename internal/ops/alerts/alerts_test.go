@@ -170,3 +170,12 @@ func TestAlertsPage(t *testing.T) {
 	}
 	require.ElementsMatch(t, status.Alerts(), sections)
 }
+
+// A member without a whole block has no digest, and its block number is that of the first block.
+func TestMemberThatIsBehindDoesNotDiffer(t *testing.T) {
+	for _, behind := range []int{0, 1} {
+		s := &status.Status{Members: []status.MemberStatus{{Peer: "me", Self: true, Connected: true}, {Peer: "other", Connected: true}}}
+		s.Members[1-behind].Digest.Digest = codec.Digest{1}
+		require.Empty(t, memberProblems(s, nil, time.Now()))
+	}
+}

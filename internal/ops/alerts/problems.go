@@ -77,7 +77,7 @@ func memberProblems(s *status.Status, refusals []p2p.Refusal, now time.Time) (ou
 		if !m.Connected && !m.Distant {
 			out = append(out, problem{id: status.AlertMemberDown, about: string(m.Peer), hold: memberDownHold, text: memberDown(s, m, refusals, now)})
 		}
-		if d := m.Digest; !d.Digest.IsZero() && d.Block == own.Block && d.Digest != own.Digest {
+		if d := m.Digest; !d.Digest.IsZero() && !own.Digest.IsZero() && d.Block == own.Block && d.Digest != own.Digest {
 			out = append(out, problem{
 				id: status.AlertStateDiffers, about: string(m.Peer),
 				text: fmt.Sprintf("%s has another state at the end of block %d: the machine is not deterministic, or a disk lies; "+
