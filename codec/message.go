@@ -241,6 +241,8 @@ type (
 		// First has the ranges sent before the rest of the list. They have no place
 		// in it, and no Trim takes them back.
 		First bool `cbor:"5,keyasint,omitempty"`
+		// Reopen has the lease go on if it has just ended with EndDone. The requester ignores that End. From LinkVersion on.
+		Reopen bool `cbor:"6,keyasint,omitempty"`
 	}
 
 	// Trim cuts the lease's list at place Place. Places count blocks from the

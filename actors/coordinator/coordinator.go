@@ -134,6 +134,11 @@ func (c *coordinator) stored(m storer.Stored) {
 	}
 }
 
+// stepOffer gives the plan an offer.
+func (c *coordinator) stepOffer(peer codec.PeerID, r codec.AvailabilityReply) {
+	c.step(catchup.PeerOffered{Peer: peer, Reply: r, Trip: c.Network.RoundTrip(peer)})
+}
+
 // step gives the plan an event and carries out its effects.
 func (c *coordinator) step(e catchup.Event) {
 	s := c.s

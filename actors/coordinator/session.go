@@ -160,6 +160,9 @@ func (c *coordinator) askPeers() {
 	elapsed := c.Sched.Now().Sub(s.started)
 	switch {
 	case s.state != nil && s.state.incoming != nil:
+		if _, offered := s.offers[c.leader]; offered {
+			c.ask(c.leader, nil) // its offers show whether the group writes
+		}
 		return // the plan asks for more peers
 	case c.leader == c.Self && !s.repairs() && s.state == nil:
 		c.finish(nil) // a leader has all committed entries
@@ -238,7 +241,7 @@ func (c *coordinator) offered(m fetch.Offered) {
 		c.stateOffered(m.Peer, m.Reply)
 		return
 	}
-	c.step(catchup.PeerOffered{Peer: m.Peer, Reply: m.Reply})
+	c.stepOffer(m.Peer, m.Reply)
 	switch {
 	case c.s != s || s.agree == nil:
 	case s.search == nil:

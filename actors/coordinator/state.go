@@ -148,7 +148,7 @@ func (c *coordinator) askForState() {
 func (c *coordinator) stateOffered(peer codec.PeerID, r codec.AvailabilityReply) {
 	f := c.s.state
 	if f.incoming != nil {
-		c.step(catchup.PeerOffered{Peer: peer, Reply: r})
+		c.stepOffer(peer, r)
 		return
 	}
 	if f.choice == nil {
@@ -218,7 +218,7 @@ func (c *coordinator) fetchPages() {
 		c.step(catchup.LeaderChanged{Peer: c.leader})
 	}
 	for _, p := range sortedPeers(s.offers) {
-		c.step(catchup.PeerOffered{Peer: p, Reply: s.offers[p]})
+		c.stepOffer(p, s.offers[p])
 	}
 	c.step(catchup.RootAgreed{Blocks: f.of.Pages, Root: f.of.Root})
 }

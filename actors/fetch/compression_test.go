@@ -17,7 +17,7 @@ import (
 // returns how long compression was on.
 func (c *compression) deliver(now *time.Time, span time.Duration, ratio, uncompressed, compressed float64) (on time.Duration) {
 	const size = 16 << 10
-	c.waits(*now)
+	c.waits(*now, 0)
 	for end := now.Add(span); now.Before(end); {
 		rate := uncompressed
 		if c.on {
@@ -142,4 +142,19 @@ func TestFetcherAsksForCompression(t *testing.T) {
 			require.Equal(t, !uncompressed, asked)
 		})
 	}
+}
+
+// A far link is compressed from the first request on, and a slow one after a moment. No trial interrupts a short catch-up.
+func TestCompressionBeginsEarly(t *testing.T) {
+	now, far := time.Unix(0, 0), compression{}
+	far.waits(now, 100*time.Millisecond)
+	require.True(t, far.on)
+	require.GreaterOrEqual(t, far.deliver(&now, 50*time.Second, 0.3, 2e6, 6e6), 50*time.Second)
+
+	var slow compression
+	require.Greater(t, slow.deliver(&now, 50*time.Second, 0.3, 2e6, 6e6), 49500*time.Millisecond)
+
+	var fast compression // its processors are the limit
+	fast.waits(now, 100*time.Millisecond)
+	require.Less(t, fast.deliver(&now, 50*time.Second, 0.3, 500e6, 100e6), 4*time.Second)
 }

@@ -85,6 +85,7 @@ type fetcher struct {
 	conn        stream.Conn
 	opening     func()          // cancels the attempt to open a stream; nil: there is none
 	lease       uint64          // the open lease; 0: idle
+	reopenSeq   uint64          // number of its last Extend with Reopen; 0: none
 	heard       time.Time       // time of the last frame
 	unsent      []codec.Message // messages that wait for the stream
 	waiting     []codec.Fetch   // Fetches that wait for the end of the lease
@@ -105,8 +106,10 @@ func (f *fetcher) Receive(m any) {
 		}
 	case codec.Extend:
 		if f.changes(m.Lease) {
-			m.Zstd = f.compression.on
-			f.compression.waits(f.Sched.Now())
+			if m.Reopen = f.Network.Version(f.cfg.Peer) >= codec.LinkVersion; m.Reopen {
+				f.reopenSeq = m.Seq
+			}
+			m.Zstd = f.asks()
 			f.write(&m)
 		}
 	case codec.Trim:
@@ -144,10 +147,17 @@ func (f *fetcher) begin(m codec.Fetch) {
 		f.conn = nil
 		f.gen++
 	}
-	f.lease, f.builder = m.Lease, newBuilder(m)
-	m.Zstd = f.compression.on
-	f.compression.waits(f.Sched.Now())
+	f.lease, f.reopenSeq, f.builder = m.Lease, 0, newBuilder(m)
+	m.Zstd = f.asks()
 	f.write(&m)
+}
+
+// asks is called for each request for blocks. It reports whether they are wanted compressed.
+func (f *fetcher) asks() (compressed bool) {
+	if !f.cfg.Uncompressed {
+		f.compression.waits(f.Sched.Now(), f.Network.RoundTrip(f.cfg.Peer))
+	}
+	return f.compression.on
 }
 
 func (f *fetcher) cancel(lease uint64) {
@@ -206,20 +216,23 @@ func (f *fetcher) frame(fr stream.Frame) {
 	case codec.TypeBlocks:
 		var m codec.Blocks
 		if m, err = codec.DecodeBlocks(fr.Body); err == nil && m.Lease == f.lease {
+			compressed := 0
 			if m.Zstd {
 				if data, err := f.compressor.Decompress(m.Data); err == nil {
-					m.Data = data
+					m.Data, compressed = data, len(m.Data)
 				} // otherwise m.Data fails the proof, which excludes the peer
 			}
-			f.block(m, fr.Done)
+			f.block(m, compressed, fr.Done)
 			return
 		}
 	case codec.TypeEnd:
 		var m codec.End
 		if err = codec.Decode(fr.Body, &m); err == nil && m.Lease == f.lease {
 			fr.Done()
-			f.cfg.Coordinator.Send(catchup.LeaseEnded{Peer: f.cfg.Peer, End: m})
-			f.end()
+			if m.Reason != codec.EndDone || m.Seq >= f.reopenSeq { // otherwise the peer goes on
+				f.cfg.Coordinator.Send(catchup.LeaseEnded{Peer: f.cfg.Peer, End: m})
+				f.end()
+			}
 			return
 		}
 	}
@@ -233,13 +246,17 @@ func (f *fetcher) frame(fr stream.Frame) {
 
 // block sends a block with its leaf to the coordinator, which then needs only a
 // comparison to verify it.
-func (f *fetcher) block(b codec.Blocks, done func()) {
+func (f *fetcher) block(b codec.Blocks, compressed int, done func()) {
 	if !f.cfg.Uncompressed {
 		f.compression.arrived(f.Sched.Now(), len(b.Data), func() float64 { return f.compressor.Ratio(b.Data) })
 	}
 	p := f.page(b)
+	if p.Reused > 0 {
+		compressed = 0 // the size of a patch says nothing of the page
+	}
 	f.cfg.Coordinator.Send(BlockArrived{catchup.BlockArrived{
 		Peer: f.cfg.Peer, Lease: b.Lease, Number: b.Number, Data: p.Data, Leaf: codec.Leaf(p.Data), Reused: p.Reused, Outline: p.Outline,
+		Compressed: compressed,
 	}, done})
 }
 

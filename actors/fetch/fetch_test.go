@@ -412,3 +412,36 @@ func TestStopWhileOpening(t *testing.T) {
 		require.True(t, x.stream(0).Broken())
 	})
 }
+
+// A peer whose End has crossed an Extend goes on with the lease. An older peer does not, and neither does one that has failed.
+func TestEndThatCrossesAnExtend(t *testing.T) {
+	for _, c := range []struct {
+		version uint64
+		reason  codec.EndReason
+		goesOn  bool
+	}{{codec.LinkVersion, codec.EndDone, true}, {codec.LinkVersion, codec.EndUnavailable, false}, {codec.LinkVersion - 1, codec.EndDone, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			x := newFetching(t)
+			x.net.Speaks = c.version
+			x.send(fetchOf(1, 0, 1))
+			x.send(codec.Extend{Lease: 1, Seq: 1, Ranges: []codec.WantRange{{From: 1, To: 2}}})
+			peer := x.stream(0)
+			require.Equal(t, codec.TypeFetch, x.read(peer))
+			_, body, err := codec.ReadFrame(peer, nil, codec.TypeExtend)
+			require.NoError(t, err)
+			var m codec.Extend
+			require.NoError(t, codec.Decode(body, &m))
+			require.Equal(t, c.version >= codec.LinkVersion, m.Reopen)
+
+			x.answer(peer, &codec.End{Lease: 1, Reason: c.reason})
+			if c.goesOn {
+				require.Empty(t, x.coord.Take())
+				x.answer(peer, &codec.End{Lease: 1, Seq: 1, Reason: codec.EndDone})
+			}
+			require.Len(t, actortest.OfType[catchup.LeaseEnded](x.coord.Take()), 1)
+			x.send(fetchOf(2, 2, 3))
+			x.answer(peer, &codec.End{Lease: 2, Reason: codec.EndDone})
+			require.Len(t, actortest.OfType[catchup.LeaseEnded](x.coord.Take()), 1)
+		})
+	}
+}

@@ -215,7 +215,7 @@ func (p *provider) remove(s *session) {
 	s.closed = true
 	s.conn.Close()
 	p.addUnsent(s, -s.unsent)
-	p.closeLease(s)
+	p.closeLease(s, codec.EndCancelled)
 	p.counts.Add(func(c *Counts) { c.Sessions-- })
 	p.sessions = slices.DeleteFunc(p.sessions, func(other *session) bool { return other == s })
 }
@@ -251,8 +251,8 @@ func (p *provider) frame(s *session, f stream.Frame) {
 		}
 	case codec.TypeExtend:
 		var m codec.Extend
-		if err = codec.Decode(f.Body, &m); err == nil && s.lease.Is(m.Lease) {
-			err = s.lease.Extend(m)
+		if err = codec.Decode(f.Body, &m); err == nil {
+			err = p.extend(s, m)
 		}
 	case codec.TypeTrim:
 		var m codec.Trim
@@ -294,16 +294,29 @@ func (p *provider) fetch(s *session, m codec.Fetch) {
 	}
 }
 
-// closeLease marks the lease as ended, if it is open.
-func (p *provider) closeLease(s *session) {
+// extend adds to the lease. Socket buffers may take a whole lease at once, so its End can leave long before its blocks arrive.
+func (p *provider) extend(s *session, m codec.Extend) error {
+	reopens := s.lease.Reopens(m)
+	if !reopens && !s.lease.Is(m.Lease) {
+		return nil
+	}
+	err := s.lease.Extend(m)
+	if err == nil && reopens {
+		p.counts.Add(func(c *Counts) { c.Leases++ })
+	}
+	return err
+}
+
+// closeLease marks the lease as ended.
+func (p *provider) closeLease(s *session, reason codec.EndReason) {
 	if s.lease.Open {
-		s.lease.Open = false
 		s.outlines.Reset()
 		p.counts.Add(func(c *Counts) {
 			c.Leases--
 			c.Ended++
 		})
 	}
+	s.lease.End(reason)
 }
 
 // addUnsent counts bytes that were given to the stream. A negative size says that they
@@ -341,6 +354,6 @@ func (p *provider) end(s *session, reason codec.EndReason) {
 	if reason == codec.EndBusy {
 		m.RetryAfter = uint64(busyRetry.Milliseconds())
 	}
-	p.closeLease(s)
+	p.closeLease(s, reason)
 	p.answer(s, m)
 }

@@ -571,3 +571,29 @@ func TestServeCounts(t *testing.T) {
 		require.Equal(t, uint64(1), served().Ended)
 	})
 }
+
+// An Extend with Reopen continues a lease that was done, and no other one.
+func TestExtendReopensALease(t *testing.T) {
+	log := actortest.NewLog(t, 9, 1000, "a")
+	synctest.Test(t, func(t *testing.T) {
+		x := newServing(t, log, 0)
+		r := x.connect("peer", 1<<20)
+		block := func(n uint64) []codec.WantRange { return []codec.WantRange{{From: n, To: n + 1}} }
+		r.tell(&codec.Fetch{Lease: 1, Ranges: block(0)})
+		x.lease(r)
+		r.tell(&codec.Extend{Lease: 1, Seq: 1, Ranges: block(1)}, &codec.Extend{Lease: 7, Seq: 1, Ranges: block(2), Reopen: true})
+		r.tell(&codec.Extend{Lease: 1, Seq: 1, Ranges: block(3), Reopen: true})
+		numbers, end := x.lease(r)
+		require.Equal(t, []uint64{3}, numbers)
+		require.Equal(t, codec.EndDone, end.Reason)
+		require.EqualValues(t, 1, end.Seq)
+
+		r.tell(&codec.Extend{Lease: 1, Seq: 2, Ranges: block(99), Reopen: true})
+		_, end = x.lease(r)
+		require.Equal(t, codec.EndUnavailable, end.Reason)
+		r.tell(&codec.Extend{Lease: 1, Seq: 3, Ranges: block(4), Reopen: true}, &codec.Fetch{Lease: 2, Ranges: block(5)})
+		numbers, _ = x.lease(r)
+		require.Equal(t, []uint64{5}, numbers)
+		require.Zero(t, x.pid.Counts().Leases)
+	})
+}

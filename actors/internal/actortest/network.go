@@ -1,6 +1,7 @@
 package actortest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -19,6 +20,7 @@ type Network struct {
 	OnCall      func(ctx context.Context, to codec.PeerID, m codec.Message) (codec.Answer, error)
 	OnSendRaft  func(id codec.RaftID, m codec.Message) bool // must not wait for the group
 	OnKnow      func([]codec.Member)
+	Speaks      uint64 // the version of all bonds; 0: the latest
 
 	mu     sync.Mutex
 	Bonded []codec.PeerID
@@ -90,7 +92,7 @@ func (n *Network) Configured() []actor.ConfiguredPeer { return nil }
 func (n *Network) HearsLog() bool { return false }
 
 // Version implements actor.Network.
-func (n *Network) Version(codec.PeerID) uint64 { return codec.LatestVersion() }
+func (n *Network) Version(codec.PeerID) uint64 { return cmp.Or(n.Speaks, codec.LatestVersion()) }
 
 // RoundTrip implements actor.Network.
 func (n *Network) RoundTrip(codec.PeerID) time.Duration { return 0 }

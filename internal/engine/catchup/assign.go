@@ -2,6 +2,7 @@ package catchup
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/logmesh/logmesh/codec"
@@ -69,7 +70,7 @@ func (p *Plan) candidates() []*peer {
 // delivered returns the bytes that a peer delivered, for the order of candidates. The
 // leader's bytes count more while two other peers can serve.
 func (p *Plan) delivered(x *peer) uint64 {
-	if x.id != p.leader || p.servers < 3 {
+	if !p.spares(x) || p.servers < 3 {
 		return x.bytes
 	}
 	return x.bytes * sparing
@@ -121,19 +122,16 @@ func (p *Plan) portion(x *peer) float64 {
 	return max(min(size, most), p.mean)
 }
 
-// spared reports whether x is the leader and two other peers are sending, so that it
-// should send less.
-func (p *Plan) spared(x *peer) bool {
-	if x.id != p.leader {
-		return false
-	}
-	others := 0
+// share returns the part of the missing bytes that x delivers if all peers end at the same time. Open work cannot be taken
+// back from a far peer, because most of it is in flight.
+func (p *Plan) share(x *peer) float64 {
+	sum := x.speed()
 	for _, y := range p.peers {
-		if y != x && y.flying() && !p.silent(y) {
-			others++
+		if y != x && y.serves() && len(y.fit) > 0 && y.strikes == 0 && !p.silent(y) && !p.spares(y) {
+			sum += y.speed()
 		}
 	}
-	return others >= 2
+	return math.Ceil(float64(p.target-min(p.target, p.progress()))*x.speed()/sum) * p.mean
 }
 
 // feed gives a peer its next work. If there is none, it returns the reason.
@@ -143,6 +141,13 @@ func (p *Plan) feed(x *peer) Reason {
 		return p.noHole(x)
 	}
 	size := p.portion(x) - x.owed(p.mean)
+	if x.far > 0 {
+		left := p.share(x) - x.owed(p.mean)
+		if left <= 0 && x.lease != nil {
+			return ReasonNone
+		}
+		size = min(size, left)
+	}
 	return p.give(x, start, uint64(max(1, min(size/p.mean, leaseBlocks))), asLast)
 }
 
@@ -311,7 +316,7 @@ func (p *Plan) shrink(x *peer) {
 	if x.lease == nil || !x.lease.open() || x.lease.owed < 4 {
 		return
 	}
-	if take(x.owed(p.mean), x.speed()) <= shrinkTime {
+	if take(x.owed(p.mean), x.speed()) <= shrinkTime+2*leaseTrips*x.far {
 		return
 	}
 	if size := p.portion(x); x.owed(p.mean) > 3*size {

@@ -26,7 +26,7 @@ func newDrive(blocks uint64, size int) *drive {
 		if id == "D" {
 			held.From = blocks / 2
 		}
-		d.step(PeerOffered{id, codec.AvailabilityReply{
+		d.step(PeerOffered{Peer: id, Reply: codec.AvailabilityReply{
 			Nonce: session, Held: []codec.BlockRange{held}, Head: codec.Head{Blocks: blocks},
 		}})
 	}

@@ -16,6 +16,7 @@ type (
 	PeerOffered struct {
 		Peer  codec.PeerID
 		Reply codec.AvailabilityReply
+		Trip  time.Duration // the round trip that the network has measured; 0: unknown
 	}
 
 	// PeerLost: the peer disconnected, which ends its lease. Its next offer makes it
@@ -31,8 +32,9 @@ type (
 		Data   []byte
 		Leaf   codec.Hash
 
-		Reused  int // bytes of a page that come from old rows
-		Outline int // bytes that the peer sent to find them
+		Reused     int // bytes of a page that come from old rows
+		Outline    int // bytes that the peer sent to find them
+		Compressed int // the size in which Data came; 0: it was not compressed, or not sent whole
 	}
 
 	// LeavesArrived: a peer sent the leaves of a proof group.

@@ -18,7 +18,7 @@ func TestHedgeIsRefunded(t *testing.T) {
 		p.Step(at, BlockArrived{Peer: id, Lease: 1, Number: n, Data: w.data(n)})
 	}
 	for _, id := range []codec.PeerID{"A", "B"} {
-		p.Step(at, PeerOffered{id, codec.AvailabilityReply{
+		p.Step(at, PeerOffered{Peer: id, Reply: codec.AvailabilityReply{
 			Nonce: session, Held: []codec.BlockRange{{To: 200}}, Head: codec.Head{Blocks: 200},
 		}})
 	}
@@ -45,7 +45,7 @@ func TestHedgeIsRefunded(t *testing.T) {
 func TestIdlePeerIsAskedAgain(t *testing.T) {
 	p := New(Config{Session: session, Target: 4})
 	offer := func(id codec.PeerID, to uint64) {
-		p.Step(p.now, PeerOffered{id, codec.AvailabilityReply{
+		p.Step(p.now, PeerOffered{Peer: id, Reply: codec.AvailabilityReply{
 			Nonce: session, Held: []codec.BlockRange{{To: to}}, Head: codec.Head{Blocks: to},
 		}})
 	}
@@ -67,7 +67,7 @@ func TestIdlePeerIsAskedAgain(t *testing.T) {
 func TestServingMakesUpForAFailure(t *testing.T) {
 	w := &world{size: func(uint64) int { return 64 << 10 }}
 	p := New(Config{Session: session, Target: 200})
-	p.Step(0, PeerOffered{"A", codec.AvailabilityReply{
+	p.Step(0, PeerOffered{Peer: "A", Reply: codec.AvailabilityReply{
 		Nonce: session, Held: []codec.BlockRange{{To: 200}}, Head: codec.Head{Blocks: 200},
 	}})
 	x := p.find("A")
@@ -86,7 +86,7 @@ func TestServingMakesUpForAFailure(t *testing.T) {
 func TestWhoFailedComesLast(t *testing.T) {
 	p := New(Config{Session: session})
 	for _, id := range []codec.PeerID{"A", "B"} {
-		p.Step(0, PeerOffered{id, codec.AvailabilityReply{
+		p.Step(0, PeerOffered{Peer: id, Reply: codec.AvailabilityReply{
 			Nonce: session, Held: []codec.BlockRange{{To: 200}}, Head: codec.Head{Blocks: 200},
 		}})
 	}
@@ -114,7 +114,7 @@ func TestWhoFailedComesLast(t *testing.T) {
 func TestLeastBadIsOneThatHelps(t *testing.T) {
 	p := New(Config{Session: session, Target: 100, Window: 1 << 20})
 	for id, held := range map[codec.PeerID]codec.BlockRange{"near": {To: 1}, "far": {From: 50, To: 100}} {
-		p.Step(0, PeerOffered{id, codec.AvailabilityReply{Nonce: session, Held: []codec.BlockRange{held}, Head: codec.Head{Blocks: 100}}})
+		p.Step(0, PeerOffered{Peer: id, Reply: codec.AvailabilityReply{Nonce: session, Held: []codec.BlockRange{held}, Head: codec.Head{Blocks: 100}}})
 	}
 	near, far := p.find("near"), p.find("far")
 	p.close(near)
@@ -132,7 +132,7 @@ func TestSingleBlocksGrow(t *testing.T) {
 	offer := codec.AvailabilityReply{Nonce: session, Held: []codec.BlockRange{{To: 2000}}, Head: codec.Head{Blocks: 2000}}
 	x := p.findOrAdd("A")
 	x.rate.best, x.rate.n = 1000, 4
-	p.Step(0, PeerOffered{"A", offer})
+	p.Step(0, PeerOffered{Peer: "A", Reply: offer})
 	first := x.lease.owed
 	p.Step(100*time.Millisecond, BlockArrived{Peer: "A", Lease: 1, Number: 0, Data: make([]byte, 4000)})
 	p.Step(110*time.Millisecond, LeaseEnded{"A", codec.End{Lease: 1, Reason: codec.EndDone}})

@@ -84,6 +84,21 @@ func (m *meter) recent(now time.Duration) float64 {
 	return sum / float64(n)
 }
 
+// gain measures by which factor a peer's blocks shrink on the link. Single blocks differ widely, and the link's rate does not.
+type gain struct{ size, sent float64 } // sums in which older blocks count less
+
+// add records a block of size bytes for which the link has carried sent bytes. It returns the size of a usual block that
+// takes as long.
+func (g *gain) add(size, sent int) int {
+	g.size, g.sent = g.size*15/16+float64(size), g.sent*15/16+float64(sent)
+	return int(float64(sent) * g.factor())
+}
+
+// maxGain bounds the factor, because the deadlines of a peer grow with it.
+const maxGain = 8
+
+func (g *gain) factor() float64 { return min(max(g.size/max(g.sent, 1), 1), maxGain) }
+
 // trips holds the response times of the last leases, from which the round trip is
 // estimated.
 type trips struct {

@@ -12,7 +12,8 @@ type peer struct {
 	id       codec.PeerID
 	ordinal  int // its number, from 1 on, in the order of their first offers
 	here     bool
-	out      error // why it is excluded: a block or proof was wrong
+	far      time.Duration // the round trip that the network has measured, up to a second; 0: less than FarTrip
+	out      error         // why it is excluded: a block or proof was wrong
 	held     []codec.BlockRange
 	fit      []codec.BlockRange // the part of held that it can be asked for
 	head     uint64
@@ -22,6 +23,7 @@ type peer struct {
 	numbers  uint64 // number of its last lease
 
 	rate    meter
+	gain    gain
 	stall   *stall // the session's
 	trips   trips
 	trip    time.Duration // the lowest recent round trip, within bounds; 0: unknown
@@ -81,10 +83,14 @@ func (x *peer) readyFirst(mean float64) time.Duration {
 // than the transfer of a block, during which a peer shows no sign of life.
 func (x *peer) hedgeAfter(mean float64) time.Duration {
 	if x.cold() {
-		return coldTime
+		return max(coldTime, coldTrips*x.far)
 	}
-	block := take(mean, x.rate.rate())
-	return max(x.pause(), hedgeBlocks*block, block+x.stall.tolerance())
+	return max(x.pause(), hedgeBlocks*take(mean, x.rate.rate()), x.slowestBlock(mean)+x.stall.tolerance())
+}
+
+// slowestBlock returns how long a block takes that does not shrink. The peer's rate is known.
+func (x *peer) slowestBlock(mean float64) time.Duration {
+	return take(mean*x.gain.factor(), x.rate.rate())
 }
 
 // pause returns how long a working line may be silent. Lost packets cost several round
@@ -104,7 +110,7 @@ func (x *peer) giveUpAfter(mean float64) time.Duration {
 	case x.strikes > 0:
 		return x.hedgeAfter(mean)
 	case x.cold():
-		return silentCold
+		return max(silentCold, 2*coldTrips*x.far)
 	}
 	return 2 * x.hedgeAfter(mean)
 }
@@ -117,9 +123,9 @@ func (x *peer) cold() bool { return x.rate.rate() == 0 }
 func (x *peer) silentAfter(mean float64) time.Duration {
 	d := max(silentTime, silentTrips*x.trip)
 	if r := x.rate.rate(); r > 0 {
-		d = max(d, take(4*mean, r))
+		d = max(d, take(4*mean, r), 2*x.slowestBlock(mean))
 	} else {
-		d = max(d, silentCold)
+		d = max(d, silentCold, 2*coldTrips*x.far)
 	}
 	return min(d<<min(x.strikes, 5), silentMax)
 }

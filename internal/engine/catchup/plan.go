@@ -23,6 +23,7 @@ type Plan struct {
 	ended  bool
 	err    error
 	leader codec.PeerID
+	writes writes
 
 	byID    map[codec.PeerID]*peer
 	peers   []*peer // by id

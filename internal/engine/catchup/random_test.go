@@ -110,7 +110,7 @@ func (c *chaos) drawTurn(t *rapid.T) {
 			c.step(LeaseEnded{x.id, codec.End{Lease: x.last + 5, Reason: codec.EndDone}})
 			c.step(StreamReset{x.id, x.last + 5})
 		},
-		"other session": func() { c.step(PeerOffered{x.id, codec.AvailabilityReply{Nonce: session - 1}}) },
+		"other session": func() { c.step(PeerOffered{Peer: x.id, Reply: codec.AvailabilityReply{Nonce: session - 1}}) },
 	}
 	names := []string{"lost", "leader", "grow", "shrink", "we sleep", "disk stalls", "unasked", "other session"}
 	c.at(at, turns[rapid.SampledFrom(names).Draw(t, "turn")])

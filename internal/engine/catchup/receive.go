@@ -1,6 +1,7 @@
 package catchup
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -33,11 +34,27 @@ func (p *Plan) offered(e PeerOffered) {
 		}
 	}
 	p.heldBy(x, held, head)
+	if x.far = min(e.Trip, time.Second); x.far < FarTrip {
+		x.far = 0
+	}
+	p.guessMean(e.Reply)
 	switch {
 	case e.Reply.Leader:
 		p.leader = x.id
+		p.writes.offered(p.now, e.Reply.Committed.Index)
 	case p.leader == x.id:
 		p.leader = ""
+	}
+}
+
+// guessMean lowers the assumed size of a block to that in an offer, so that a first lease of small blocks is not too short.
+func (p *Plan) guessMean(r codec.AvailabilityReply) {
+	blocks := uint64(0)
+	for _, held := range r.Held {
+		blocks += held.Len()
+	}
+	if !p.sized && p.cfg.Checkpoint.Index == 0 && r.Bytes > 0 && blocks > 0 {
+		p.mean = min(max(float64(r.Bytes/blocks), leastMean), firstMean)
 	}
 }
 
@@ -77,7 +94,7 @@ func (p *Plan) blockArrived(e BlockArrived) {
 		p.notOwed(x, e)
 		return
 	}
-	p.heard(x, len(e.Data))
+	p.heard(x, len(e.Data), cmp.Or(e.Compressed, len(e.Data)))
 	missing := p.queue.missing(e.Number)
 	leased := p.discharge(x, e.Number, owed)
 	if !missing {
@@ -103,18 +120,19 @@ func (p *Plan) duplicate(x *peer, size uint64) {
 	x.doubled += size
 }
 
-// heard records that a lease delivered a block of size bytes.
-func (p *Plan) heard(x *peer, size int) {
+// heard records that a lease delivered a block of size bytes, for which the link has carried sent bytes.
+func (p *Plan) heard(x *peer, size, sent int) {
 	l := x.lease
-	p.answered(x, size)
+	work := x.gain.add(size, sent)
+	p.answered(x, work)
 	if rate := x.rate.rate(); l.heard > l.opened && rate > 0 {
-		p.stall.add(p.now, p.now-l.heard-take(float64(size), rate))
+		p.stall.add(p.now, p.now-l.heard-take(float64(work), rate))
 	}
 	l.heard = p.now
 	if x.strikes > 0 && l.got > 1 && p.now-l.opened >= backoffMin<<min(x.strikes, 7) {
 		x.strikes = 0 // it has served for as long as its backoff lasted
 	}
-	x.rate.add(p.now, size)
+	x.rate.add(p.now, work)
 	x.trip = x.trips.lowest(x.rate.rate())
 	if p.sized {
 		p.mean += (float64(size) - p.mean) / 16

@@ -64,7 +64,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) {
 	case "new":
 		s.begin(d)
 	case "offer":
-		s.step(PeerOffered{codec.PeerID(arg(0)), codec.AvailabilityReply{
+		s.step(PeerOffered{Peer: codec.PeerID(arg(0)), Reply: codec.AvailabilityReply{
 			Nonce: number(d, "nonce", session), Held: ranges(arg(1)),
 			Head:      codec.Head{Blocks: number(d, "head", top(ranges(arg(1))))},
 			Committed: codec.Cursor{Index: codec.Index(number(d, "committed", 0)), Term: 1},

@@ -29,6 +29,7 @@ type Served struct {
 	ranges  []codec.WantRange // the rest of the list
 	place   uint64            // blocks of the list that were sent
 	trimmed bool
+	done    bool // it has ended with EndDone
 }
 
 // Serve opens the lease that a Fetch requests.
@@ -41,6 +42,12 @@ func Serve(m codec.Fetch) Served {
 
 // Is reports whether the lease is open and has this number.
 func (l *Served) Is(number uint64) bool { return l.Open && l.Number == number }
+
+// End closes the lease.
+func (l *Served) End(reason codec.EndReason) { l.Open, l.done = false, reason == codec.EndDone }
+
+// Reopens reports whether an Extend continues the lease, whose End it has crossed.
+func (l *Served) Reopens(m codec.Extend) bool { return m.Reopen && l.done && l.Number == m.Lease }
 
 // ErrSeq reports an Extend or Trim that does not follow the last one.
 var ErrSeq = errors.New("sequence numbers of Extend and Trim have a gap")
@@ -66,7 +73,7 @@ func (l *Served) Extend(m codec.Extend) error {
 	} else {
 		l.ranges = append(l.ranges, m.Ranges...)
 	}
-	l.Zstd = m.Zstd
+	l.Open, l.done, l.Zstd = true, false, m.Zstd
 	return nil
 }
 

@@ -241,7 +241,7 @@ func (w *world) peer(id codec.PeerID, rate float64, trip time.Duration, from, to
 }
 
 func (w *world) offer(x *simPeer) {
-	w.step(PeerOffered{x.id, codec.AvailabilityReply{
+	w.step(PeerOffered{Peer: x.id, Reply: codec.AvailabilityReply{
 		Nonce: session, Held: x.held, Head: codec.Head{Blocks: x.head}, Leader: x.leader,
 	}})
 }
