@@ -38,3 +38,12 @@ func TestPacketLoss(t *testing.T) {
 		require.Regexp(t, c.want, got)
 	}
 }
+
+// The time that an announcement needs on a full link is no fault of a clock.
+func TestSlowLinkIsNoWrongClock(t *testing.T) {
+	s, n := healthy(t)
+	n.peers[0].RTT, n.peers[0].ClockSkew = 2*time.Second, new(-1500*time.Millisecond)
+	for _, f := range Examine(t.Context(), s) {
+		require.Equal(t, OK, f.Level, "%v", f)
+	}
+}
