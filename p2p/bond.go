@@ -11,6 +11,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/logmesh/logmesh/codec"
 )
@@ -47,9 +48,24 @@ func (g *Group) dialBond(ctx context.Context, p peer.ID) (err error) {
 	return err
 }
 
-// tryBond is dialBond with one key.
+// tryBond is dialBond with one key. It presumes protoQuickBond until the peer has told its protocols.
 func (g *Group) tryBond(ctx context.Context, p peer.ID, key *derivedKey) error {
-	s, err := g.openOn(ctx, p, protoBond)
+	n := g.net
+	if g.speaks.newest >= codec.LinkVersion && (n.speaks(p, protoQuickBond) || !n.speaks(p, protoBond)) {
+		err := g.bondOver(ctx, p, key, protoQuickBond)
+		if err == nil || isRefusal(err) {
+			return err
+		}
+		if n.identified(ctx, p); n.speaks(p, protoQuickBond) || !n.connected(p) {
+			return err
+		}
+	}
+	return g.bondOver(ctx, p, key, protoBond)
+}
+
+// bondOver is tryBond with one protocol.
+func (g *Group) bondOver(ctx context.Context, p peer.ID, key *derivedKey, proto protocol.ID) error {
+	s, err := g.openOn(ctx, p, proto)
 	if err != nil {
 		return err
 	}
@@ -81,17 +97,30 @@ func (g *Group) askBond(s network.Stream, p peer.ID, key *derivedKey) error {
 	if err := sendTo(s, &codec.Hello{Group: g.id, Nonce: x.dialerNonce}); err != nil {
 		return err
 	}
+	h, ours := &handshake{exchange: x, stream: s, keys: []*derivedKey{key}}, g.claims()
+	prove := func() error {
+		ours.MAC = h.prove(key.proof, sideDialer, ours)
+		return h.send(&ours)
+	}
 	var hello codec.Hello
-	if err := receive(s, &hello); err != nil {
+	listen := func() error {
+		if err := receive(s, &hello); err != nil {
+			return err
+		}
+		if hello.Group != g.id {
+			return fmt.Errorf("%w: it answered for another group", codec.ErrMessage)
+		}
+		h.listenerNonce = hello.Nonce
+		return nil
+	}
+	first, second := listen, prove
+	if s.Protocol() == protoQuickBond {
+		first, second = prove, listen
+	}
+	if err := first(); err != nil {
 		return err
 	}
-	if hello.Group != g.id {
-		return fmt.Errorf("%w: it answered for another group", codec.ErrMessage)
-	}
-	x.listenerNonce = hello.Nonce
-	h, ours := &handshake{exchange: x, stream: s, keys: []*derivedKey{key}}, g.claims()
-	ours.MAC = x.prove(key.proof, sideDialer, ours)
-	if err := h.send(&ours); err != nil {
+	if err := second(); err != nil {
 		return err
 	}
 	answer, err := h.next(&codec.Accept{}, &codec.Refuse{})
@@ -103,7 +132,7 @@ func (g *Group) askBond(s network.Stream, p peer.ID, key *derivedKey) error {
 	}
 	accept := answer.(*codec.Accept)
 	theirs := codec.Proof{MAC: accept.MAC, Log: accept.Log, Machine: accept.Machine, Version: accept.Version}
-	if !x.proved(key.proof, sideListener, theirs) {
+	if !h.proved(key.proof, sideListener, theirs) {
 		return ErrWrongKey
 	}
 	if differs := differ(ours, theirs); differs != nil {
@@ -188,17 +217,22 @@ func (n *Net) serveBond(s network.Stream) network.StreamErrorCode {
 // proof it closes the connection without an answer.
 func (g *Group) answerBond(s network.Stream, p peer.ID, hello codec.Hello) (network.StreamErrorCode, error) {
 	h := &handshake{stream: s, keys: *g.keys.Load(), exchange: exchange{
-		group: g.id, dialer: encodePeer(p), listener: g.net.self,
-		dialerNonce: hello.Nonce, listenerNonce: g.nonce(p),
+		group: g.id, dialer: encodePeer(p), listener: g.net.self, dialerNonce: hello.Nonce,
 	}}
-	if err := sendTo(s, &codec.Hello{Group: g.id, Nonce: h.listenerNonce}); err != nil {
+	nonce := g.nonce(p)
+	if err := sendTo(s, &codec.Hello{Group: g.id, Nonce: nonce}); err != nil {
 		return codeProtocol, err
+	}
+	// A quick Proof lacks our nonce. It names both peer ids, which the connection has authenticated, so only its author can repeat it.
+	if s.Protocol() != protoQuickBond {
+		h.listenerNonce = nonce
 	}
 	var theirs codec.Proof
 	_, err := h.next(&theirs)
 	if err == nil && !h.proved(h.key().proof, sideDialer, theirs) {
 		err = ErrWrongKey
 	}
+	h.listenerNonce = nonce
 	if errors.Is(err, ErrWrongKey) {
 		// The dialer closes the connection when it has read the reason. If we closed
 		// it at once, the reset and its reason could be lost. Meanwhile the dialer may try another key.

@@ -172,7 +172,7 @@ func TestEchoOfOurProofFails(t *testing.T) {
 	a := start(t, 1, nil)
 	stranger := startNet(t, config(2))
 	echoed := make(chan struct{}, 16)
-	stranger.host.SetStreamHandler(protoBond, func(s network.Stream) {
+	echo := func(s network.Stream) {
 		defer s.Close()
 		defer func() { echoed <- struct{}{} }()
 		var hello codec.Hello
@@ -184,7 +184,8 @@ func TestEchoOfOurProofFails(t *testing.T) {
 			return
 		}
 		_, _ = s.Write(append(codec.AppendFrameHead(nil, codec.TypeAccept, len(body)), body...))
-	})
+	}
+	stranger.host.SetStreamHandler(protoQuickBond, echo)
 	a.group.Know([]codec.Member{{Peer: stranger.self, Addrs: texts(stranger.host.Addrs())}})
 	<-echoed
 	a.until(t, "a refusal", func() bool { return len(a.refusals[stranger.self]) > 0 })

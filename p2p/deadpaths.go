@@ -3,6 +3,7 @@ package p2p
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -37,6 +38,7 @@ func (ps *paths) closeDead(p peer.ID, conns []network.Conn) {
 		} else if pinged {
 			x.missed++
 		}
+		x.look(func() netip.Addr { return sourceTo(c) })
 		if x.missed <= 1+trips {
 			answering = append(answering, c)
 		}
@@ -89,7 +91,12 @@ func (ps *paths) dialBeside(ctx context.Context, p peer.ID) {
 		if sleep(n.ctx, checkEvery/4); signs() > before { // it was suspended
 			return errors.Join(errAnswersAgain, c.Close())
 		}
-		return n.adoptDialled(c)
+		moved := ps.movedFrom(silent)
+		err := n.adoptDialled(c)
+		if err == nil && moved {
+			n.wg.Go(func() { ps.leaveMoved(p, silent) })
+		}
+		return err
 	}
 	runs := false
 	for waits := (backoff{first: relayDelay, most: 2 * time.Second}); ctx.Err() == nil; sleep(ctx, waits.wait()) {

@@ -32,6 +32,14 @@ const (
 // connect makes a connection if there is none. It tries relays while the direct addresses do not answer, and once more
 // when these have failed.
 func (n *Net) connect(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) error {
+	return n.connectBy(ctx, p, addrs, n.host.Connect)
+}
+
+// A hostDial makes a direct connection with the host.
+type hostDial func(context.Context, peer.AddrInfo) error
+
+// connectBy is connect with a choice of the direct dial.
+func (n *Net) connectBy(ctx context.Context, p peer.ID, addrs []ma.Multiaddr, by hostDial) error {
 	if n.connected(p) {
 		return nil
 	}
@@ -40,7 +48,7 @@ func (n *Net) connect(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) erro
 	defer n.liveness.dialling(p)()
 	direct := make(chan error, 1)
 	go func() {
-		err := n.dialDirect(ctx, p, addrs)
+		err := n.dialDirect(ctx, p, addrs, by)
 		if direct <- err; err == nil {
 			cancel()
 		}
@@ -89,9 +97,9 @@ func (n *Net) headStart(p peer.ID, addrs []ma.Multiaddr) time.Duration {
 
 // dialDirect makes a direct connection if there is no connection. It clears libp2p's own backoff, which
 // takes minutes, because the callers have one.
-func (n *Net) dialDirect(ctx context.Context, p peer.ID, addrs []ma.Multiaddr) error {
+func (n *Net) dialDirect(ctx context.Context, p peer.ID, addrs []ma.Multiaddr, by hostDial) error {
 	n.swarm().Backoff().Clear(p)
-	all := func(ctx context.Context) error { return n.host.Connect(ctx, peer.AddrInfo{ID: p, Addrs: addrs}) }
+	all := func(ctx context.Context) error { return by(ctx, peer.AddrInfo{ID: p, Addrs: addrs}) }
 	if web := socketsBesideNames(slices.Concat(addrs, n.host.Peerstore().Addrs(p))); len(web) > 0 {
 		return firstOf(ctx, resolveTimeout, append([]dial{all}, n.addrDials(p, web, n.adoptDialled)...))
 	}
@@ -222,7 +230,7 @@ func (n *Net) connectRelay(ctx context.Context, relay peer.ID, at ma.Multiaddr) 
 	go func() {
 		ctx, cancel := context.WithTimeout(n.ctx, dialTimeout)
 		defer cancel()
-		done <- n.dialDirect(ctx, relay, []ma.Multiaddr{at})
+		done <- n.dialDirect(ctx, relay, []ma.Multiaddr{at}, n.host.Connect)
 	}()
 	select {
 	case err := <-done:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -74,10 +75,15 @@ func (g *Group) keep(l *link) {
 }
 
 // dialsSecond reports whether this node waits for dialDelay before it dials a peer. Behind NAT, a node that joins dials first:
-// a member learns its relays only later, and the catch-up should begin with all members.
+// a member learns its relays only later, and the catch-up should begin with all members. So does one that is far from
+// the group: a member hears of it only after more than dialDelay.
 func (g *Group) dialsSecond(p peer.ID, member bool) bool {
-	if joins := g.cfg.Role() == 0; joins == member && g.net.relays.behindNAT() {
+	joins := g.cfg.Role() == 0
+	if joins == member && g.net.relays.behindNAT() {
 		return !joins
+	}
+	if joins && member && slices.ContainsFunc(g.bondedLinks(), func(l *link) bool { return g.net.liveness.roundTrip(l.peer) > dialDelay }) {
+		return false
 	}
 	return g.net.id > p
 }
@@ -191,12 +197,12 @@ func (g *Group) run(l *link, a *attempt) {
 	g.mu.Lock()
 	addrs := l.addrs
 	g.mu.Unlock()
-	err := g.net.connect(ctx, l.peer, addrs)
+	err := g.net.connectBy(ctx, l.peer, addrs, g.net.dialPeer)
 	if err == nil && !g.linked(l.peer, (*link).bonded) && !g.net.passes.isRelay(l.peer) {
 		err = g.dialBond(ctx, l.peer)
 	}
-	if err != nil && g.linked(l.peer, (*link).bonded) {
-		err = nil // the other side made the bond first
+	if err != nil && (g.linked(l.peer, (*link).bonded) || g.net.passes.isRelay(l.peer)) {
+		err = nil // the other side made the bond first, or has said meanwhile that it makes none
 	}
 	if err != nil {
 		g.net.log.Debug("no bond", "group", g.cfg.Name, "peer", l.name, "err", err)

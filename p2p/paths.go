@@ -3,6 +3,7 @@ package p2p
 import (
 	"context"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -43,6 +44,9 @@ type path struct {
 	heardAt time.Time // of the last check that has found one
 	missed  int       // checks since the first ping without an answer
 	beside  int       // checks for which another connection has answered meanwhile
+
+	source netip.Addr // see sourceTo
+	moved  bool       // the source has changed, and nothing arrives
 }
 
 // A task improves the connections to one peer.
@@ -50,7 +54,7 @@ type task int
 
 const (
 	noTask     task = iota
-	dialBeside      // the peer is silent
+	dialBeside      // the peer is silent, or this node has moved
 	goDirect        // all connections are relayed
 	leaveRelay      // there are relayed and direct connections
 )
@@ -172,7 +176,7 @@ func (ps *paths) taskFor(p peer.ID, conns []network.Conn) task {
 	switch {
 	case len(conns) == 0:
 		return noTask
-	case ps.net.liveness.silent(p):
+	case ps.net.liveness.silent(p), ps.movedFrom(conns):
 		return dialBeside
 	case !slices.ContainsFunc(conns, directConn):
 		return goDirect

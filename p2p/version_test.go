@@ -50,6 +50,7 @@ func bondServer(t *testing.T, key []byte, answer func(h *handshake, x codec.Proo
 	require.NoError(t, err)
 	g := newGroup(n, cfg, keys, versions{1, 2})
 	t.Cleanup(g.cancel)
+	n.host.RemoveStreamHandler(protoQuickBond)
 	n.host.SetStreamHandler(protoBond, func(s network.Stream) {
 		defer s.Close()
 		var hello codec.Hello
