@@ -7,6 +7,7 @@
 //
 //	session.go  one catch-up, from Want to Done
 //	agree.go    which voters count, and the root that they agree on
+//	early.go    the first blocks from a far peer, while the other voters are dialled
 //	state.go    a session that fetches the state instead of the log
 //	report.go   what people see of the sessions
 //
@@ -52,7 +53,10 @@ type (
 	// VotersStated has the configuration that a peer has stated, and that the session uses.
 	VotersStated struct{ Config codec.Configuration }
 	// Done says that the ledger has reached the agreed root, or that the session has failed with Err.
-	Done struct{ Err error }
+	Done struct {
+		Err    error
+		Leader codec.PeerID // a voter that has said that it leads; it may be empty
+	}
 )
 
 // Config configures the coordinator. Its functions must return at once.

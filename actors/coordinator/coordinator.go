@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"slices"
 	"time"
 
 	"github.com/logmesh/logmesh/actors/fetch"
@@ -92,6 +93,9 @@ func (c *coordinator) request(sizes []uint64) codec.AvailabilityRequest {
 	if f := c.s.state; f != nil && f.incoming == nil {
 		r.Mark = f.mark
 	}
+	if early := c.s.early; early != nil && len(sizes) < codec.MaxSizes && !slices.Contains(sizes, early.root.Blocks) {
+		r.Sizes = append(slices.Clip(sizes), early.root.Blocks)
+	}
 	return r
 }
 
@@ -136,7 +140,9 @@ func (c *coordinator) stored(m storer.Stored) {
 
 // stepOffer gives the plan an offer.
 func (c *coordinator) stepOffer(peer codec.PeerID, r codec.AvailabilityReply) {
-	c.step(catchup.PeerOffered{Peer: peer, Reply: r, Trip: c.Network.RoundTrip(peer)})
+	if c.s.early == nil {
+		c.step(catchup.PeerOffered{Peer: peer, Reply: r, Trip: c.Network.RoundTrip(peer)})
+	}
 }
 
 // step gives the plan an event and carries out its effects.
@@ -162,7 +168,9 @@ func (c *coordinator) do(effect catchup.Effect) {
 	case catchup.Send:
 		c.fetcher(e.Peer).Send(c.withOutlines(e))
 	case catchup.Release:
-		if s.state != nil {
+		if s.early != nil {
+			s.early.held = &e // no other one comes before Stored
+		} else if s.state != nil {
 			c.cfg.Storer.Send(storer.StorePages{Session: s.id, First: e.First, Pages: e.Blocks, Into: s.state.incoming, Reply: c.Address()})
 		} else {
 			c.cfg.Storer.Send(storer.StoreBlocks{Session: s.id, Release: e, Fill: s.want.Repair, Reply: c.Address()})
@@ -192,6 +200,10 @@ func (c *coordinator) do(effect catchup.Effect) {
 			c.finish(nil)
 		}
 	case catchup.Fail:
+		if s.early != nil {
+			c.restart()
+			return
+		}
 		if s.state == nil && !s.repairs() { // nobody has the blocks any more
 			s.want.State = true
 			c.restart()

@@ -51,6 +51,7 @@ type session struct {
 	asking    map[codec.PeerID]bool
 	asked     map[codec.PeerID]uint64 // the last size for which each voter was asked
 	root      codec.SizedRoot         // the plan's root
+	early     *earlyFetch             // nil: there is none
 	gatherEnd time.Time               // see gathers
 	silent    time.Time               // when enough voters were last heard, or first missed
 
@@ -264,7 +265,11 @@ func (c *coordinator) finish(err error) {
 	if c.s != nil {
 		s := c.s
 		c.report.publish(s, c.end(err))
-		c.asker.Send(Done{Err: err})
+		done := Done{Err: err}
+		if s.agree != nil && slices.Contains(s.agree.Voters(), c.leader) {
+			done.Leader = c.leader
+		}
+		c.asker.Send(done)
 	}
 }
 

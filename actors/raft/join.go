@@ -23,7 +23,8 @@ type joiner struct {
 	addrs func() []string
 	doubt func() // called if the leader says that this node was removed
 
-	asking     bool // a Join is under way
+	hint       codec.PeerID // the voter that led during the last catch-up; it may be empty
+	asking     bool         // a Join is under way
 	notBefore  time.Time
 	backoff    time.Duration // the last one while other changes were under way
 	answeredAt time.Time     // when a leader last answered; zero: never
@@ -51,7 +52,7 @@ func (j *joiner) tick() {
 		j.driver.Ask(j.Self, q, func(a codec.Answer) { j.answered(a, nil) })
 		return
 	}
-	first := append([]codec.PeerID{j.core.LeaderPeer()}, j.core.Voters()...)
+	first := append([]codec.PeerID{j.core.LeaderPeer(), j.hint}, j.core.Voters()...)
 	for _, p := range j.Network.Bonds() {
 		if j.Trusted(p) { // before the others, whose answers cannot be trusted
 			first = append(first, p)

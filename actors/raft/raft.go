@@ -82,6 +82,7 @@ func (r *raftActor) Receive(m any) {
 	case actor.Started:
 		r.begin()
 	case coordinator.Done:
+		r.joiner.hint = m.Leader
 		r.syncDone(m.Err)
 	case InvitationAnswered:
 		r.joiner.refusal = m.Refusal

@@ -20,7 +20,8 @@ type Network struct {
 	OnCall      func(ctx context.Context, to codec.PeerID, m codec.Message) (codec.Answer, error)
 	OnSendRaft  func(id codec.RaftID, m codec.Message) bool // must not wait for the group
 	OnKnow      func([]codec.Member)
-	Speaks      uint64 // the version of all bonds; 0: the latest
+	Speaks      uint64        // the version of all bonds; 0: the latest
+	Trip        time.Duration // the round trip to all peers
 
 	mu     sync.Mutex
 	Bonded []codec.PeerID
@@ -95,7 +96,7 @@ func (n *Network) HearsLog() bool { return false }
 func (n *Network) Version(codec.PeerID) uint64 { return cmp.Or(n.Speaks, codec.LatestVersion()) }
 
 // RoundTrip implements actor.Network.
-func (n *Network) RoundTrip(codec.PeerID) time.Duration { return 0 }
+func (n *Network) RoundTrip(codec.PeerID) time.Duration { return n.Trip }
 
 // Distance implements actor.Network.
 func (n *Network) Distance(codec.PeerID) (recent, least time.Duration) { return 0, 0 }

@@ -227,6 +227,18 @@ func (a *Agreement) Agreed() (root codec.SizedRoot, by int, ok bool) {
 	return a.agreed, a.by, a.agreed.Blocks > 0
 }
 
+// Stated reports whether a quorum of the voters has stated a root, which may be smaller than the agreed one.
+func (a *Agreement) Stated(root codec.SizedRoot) bool {
+	votes := map[codec.Hash]int{}
+	for _, s := range a.statements {
+		if stated, ok := s.roots[root.Blocks]; ok {
+			votes[stated]++
+		}
+	}
+	best, _, ok := a.winner(votes)
+	return ok && best == root.Root
+}
+
 // Empty reports whether a quorum of the voters has no sealed block yet.
 func (a *Agreement) Empty() bool {
 	n := 0

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/logmesh/logmesh/codec"
 )
 
@@ -67,6 +69,21 @@ func (c *Core) proposeJoin(ch change) codec.Answer {
 		return unavailable(err.Error())
 	}
 	return unavailable("the change is under way")
+}
+
+// probeJoiner sends a member that was just added the entries behind the cursor of its Join. The library begins at the end of
+// the log, and would wait a round trip for the member's rejection. So this steps that rejection in the member's place.
+func (c *Core) probeJoiner(id codec.RaftID) {
+	joined, ok := c.joining[id]
+	if !ok || !c.leading() {
+		return
+	}
+	if pr, ok := c.rn.Status().Progress[uint64(id)]; ok && pr.Match == 0 && uint64(joined.index) < pr.Next-1 {
+		_ = c.rn.Step(&raftpb.Message{ // it fails only for an unknown member
+			Type: raftpb.MsgAppResp.Enum(), From: new(uint64(id)), To: new(uint64(c.cfg.ID)), Term: new(c.rn.BasicStatus().GetTerm()),
+			Index: new(pr.Next - 1), Reject: new(true), RejectHint: new(uint64(joined.index)),
+		})
+	}
 }
 
 // waiting is a request that came while another change was under way.

@@ -516,3 +516,20 @@ func TestStandbyMissesItsLeader(t *testing.T) {
 	n.ticks(5)
 	require.Equal(t, codec.RaftID(1), n.nodes[2].core.Status().LeaderID)
 }
+
+// The leader sends a new member its entries without waiting for a rejection.
+func TestJoinerNeedsNoProbe(t *testing.T) {
+	n := newNetwork(t)
+	n.found(1, 3)
+	n.propose(codec.BlockEntries+5, 8)
+	nd := n.node(2)
+	nd.log.fetch(n.nodes[1].log)
+	at, _ := nd.log.head()
+	n.open(2)
+	n.cut[[2]codec.RaftID{2, 1}] = true
+	n.nodes[1].core.Join(peerName(2), codec.Join{RaftID: 2, Role: codec.RoleStandby, Cursor: at})
+	n.pump(n.nodes[1])
+	n.settle()
+	_, in := nd.core.Configuration().Member(2)
+	require.True(t, in)
+}

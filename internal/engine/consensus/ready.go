@@ -249,6 +249,7 @@ func (c *Core) applyConfig(e codec.Entry) error {
 	c.roster.applied(next)
 	if c.next.Adopt == nil { // otherwise the library has the cursor's configuration already
 		c.rn.ApplyConfChange(cc)
+		c.probeJoiner(id)
 	}
 	c.reads.askAgain()
 	c.forget()
