@@ -95,7 +95,7 @@ func eachField(visit func(name, key string, optional bool, typ reflect.Type)) {
 
 // messagesHash is a hash of all messages of LatestVersion: of their fields, and of
 // the limits of their frames.
-const messagesHash = "c31899f95136949bed5a4e8f50530f9f0b843384520927150aa2a979438b0555"
+const messagesHash = "b09993d3f68c54e8f43f8bb02f6aaa41942cff932f1f4f9aa5967ef60090c549"
 
 // A message must not change under one version: nodes of the commit before this one
 // would refuse it.

@@ -316,6 +316,9 @@ func (p *Plan) shrink(x *peer) {
 	if x.lease == nil || !x.lease.open() || x.lease.owed < 4 {
 		return
 	}
+	if x.far > 0 && x.rate.young() {
+		return // TCP's slow start hides its rate
+	}
 	if take(x.owed(p.mean), x.speed()) <= shrinkTime+2*leaseTrips*x.far {
 		return
 	}

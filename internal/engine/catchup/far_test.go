@@ -61,3 +61,15 @@ func TestRateIsThatOfTheLink(t *testing.T) {
 	require.InEpsilon(t, 4*link, x.rate.rate(), 0.15)
 	require.Greater(t, x.hedgeAfter(size), take(0.9*size, link))
 }
+
+// The first block of a far peer is large and late. The others are in flight by then, and would come twice after a Trim.
+func TestSlowStartIsNotTrimmed(t *testing.T) {
+	w := &world{size: func(uint64) int { return 1 << 20 }}
+	p := New(Config{Session: session, Target: 200})
+	p.Step(0, PeerOffered{Peer: "A", Trip: FarTrip, Reply: codec.AvailabilityReply{
+		Nonce: session, Held: []codec.BlockRange{{To: 200}}, Head: codec.Head{Blocks: 200}, Bytes: 200 * 32 << 10,
+	}})
+	x := p.peers[0]
+	p.Step(time.Second, BlockArrived{Peer: "A", Lease: x.lease.number, Data: w.data(0)})
+	require.False(t, x.lease.trimmed)
+}

@@ -64,6 +64,9 @@ func (m *meter) sample(now time.Duration) {
 // guess reports whether the rate comes from the first arrival alone.
 func (m *meter) guess() bool { return m.n < 2 }
 
+// young reports whether the ring is not full yet.
+func (m *meter) young() bool { return m.n < len(m.samples) }
+
 // rate returns the rate in bytes/s, or 0 if it is unknown.
 func (m *meter) rate() float64 { return m.best }
 
