@@ -126,12 +126,12 @@ func (c *coordinator) updateTarget() {
 	}
 	size, enough := s.agree.Size()
 	root, _, agreed := s.agree.Agreed()
-	if s.early != nil && (agreed || s.agree.Empty()) && !c.confirmEarly() {
+	if s.early != nil && (agreed || s.agree.Empty()) && !s.early.confirm(c) {
 		return
 	}
 	switch {
 	case !enough && !agreed:
-		c.fetchEarly()
+		beginEarlyFetch(c)
 	case enough && s.probes() && size <= s.from+s.want.Behind:
 		c.finish(nil) // Raft sends the missing entries
 	case s.agree.Empty() && s.from == 0 && s.want.Until == 0:

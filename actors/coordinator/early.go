@@ -21,8 +21,8 @@ type earlyFetch struct {
 	held *catchup.Release // nil: no block has arrived
 }
 
-// fetchEarly begins an earlyFetch if that saves time. Only the first session may.
-func (c *coordinator) fetchEarly() {
+// beginEarlyFetch begins an earlyFetch if that saves time. Only the first session may.
+func beginEarlyFetch(c *coordinator) {
 	s := c.s
 	if c.sessions > 1 || c.Ledger.HasRaftView() || s.early != nil || s.aimed || s.state != nil || len(s.offers) != 1 || c.cfg.Trust.Blocks > 0 {
 		return
@@ -39,10 +39,10 @@ func (c *coordinator) fetchEarly() {
 	}
 }
 
-// confirmEarly is called when the voters have agreed on any root. It ends the earlyFetch if they state its root too, and reports
+// confirm is called when the voters have agreed on any root. It ends the earlyFetch if they state its root too, and reports
 // whether the session goes on. Without these statements a new session begins soon.
-func (c *coordinator) confirmEarly() bool {
-	s, early := c.s, c.s.early
+func (early *earlyFetch) confirm(c *coordinator) bool {
+	s := c.s
 	if !s.agree.Stated(early.root) {
 		c.inSession(confirmTime, func() {
 			if s.early != nil {
