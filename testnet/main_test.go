@@ -16,6 +16,8 @@ func TestMain(m *testing.M) {
 		runLibrary(job)
 		return
 	}
+	// If parallel scripts build their program, one may run the file while another writes it. The scripts report a failed build.
+	_ = exec.Command("go", "tool", "-n", "local").Run()
 	longtest.Parallel(8)
 	os.Exit(m.Run())
 }
