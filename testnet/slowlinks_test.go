@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -53,6 +54,7 @@ func TestSlowLinks(t *testing.T) {
 	t.Run("waits", func(t *testing.T) {
 		within := measure(t, "large", "leader", "idle", "--up", "5", "--duration", "40s")
 		within("large", "large writes ÷ limit", 0, 2) // a write needs only one follower
+		within("large", "elections", 0, 3)            // a busy machine may cause some; a full link alone causes none
 		within("leader", "near write at the end, ms", 5, unlimited)
 		within("idle", "observer, MB a day", 1, unlimited)
 	})
@@ -69,27 +71,32 @@ func TestSlowLinks(t *testing.T) {
 		input := filepath.Join(strings.TrimSpace(string(root)), "src", "net")
 		within := measure(t, "catchup", "differ", "--loss", "0", "--up", "5", "--input", input, "--table-rows", "20000")
 		within("catchup", "received ÷ compressed files", 0.5, unlimited)
-		within("differ", "received ÷ state", 0.01, unlimited)
+		within("differ", "received ÷ state", 0.01, 0.3)
 	})
 }
 
 // Ctrl-C leaves no process, namespace or file.
 func TestSlowLinksInterrupted(t *testing.T) {
 	cmd, dir := linksCommand(t, "idle", "--duration", "1h")
+	var out strings.Builder
+	cmd.Stdout, cmd.Stderr = &out, &out
 	require.NoError(t, cmd.Start())
+	ended := make(chan error, 1)
+	go func() { ended <- cmd.Wait() }()
 	defer cmd.Process.Signal(syscall.SIGINT) //nolint:errcheck // it has ended, unless the test has failed
 	var ready api.NodeFile
 	eventually(t, func() bool {
 		dirs, _ := filepath.Glob(filepath.Join(dir, "*", "node2"))
-		for _, d := range dirs {
-			ready, _ = api.ReadNodeFile(d)
-		}
-		return ready.PID != 0
+		return len(ended) > 0 || slices.ContainsFunc(dirs, func(d string) bool { ready, _ = api.ReadNodeFile(d); return ready.PID != 0 })
 	}, "a second node runs")
+	if len(ended) > 0 {
+		t.Fatalf("the command has ended: %v\n%s", <-ended, &out)
+	}
 	namespace, err := exec.Command("ip", "netns", "identify", strconv.Itoa(ready.PID)).Output()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Process.Signal(syscall.SIGINT))
-	require.Error(t, cmd.Wait())
+	require.Error(t, <-ended)
+	require.Contains(t, out.String(), "interrupt")
 	nothingLeft(t, dir)
 	left, err := exec.Command("ip", "netns", "list").Output()
 	require.NoError(t, err)

@@ -13,7 +13,7 @@ import (
 
 const ms = time.Millisecond
 
-// cross sends packets of 1,250 bytes from links to link 9, all at once. It returns the numbers of those that arrive, and their times.
+// cross sends packets of 1,250 bytes from links to link 9, all at once. It returns the number and the time of each packet that arrives.
 func cross(s *shaper, count int, from ...byte) (numbers []int, times []time.Duration) {
 	s.dice = rand.New(rand.NewPCG(1, 2))
 	for i := range count {

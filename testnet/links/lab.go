@@ -30,7 +30,7 @@ type lab struct {
 func newLab(o *Options, path Path, name string) (l *lab, err error) {
 	l = &lab{Options: o, path: path, name: name, processes: map[*network.Node]*network.Process{}}
 	if l.data, err = os.MkdirTemp(o.Dir, "logmesh-links."); err != nil {
-		return nil, fmt.Errorf("%w; name another directory with --dir", err)
+		return nil, err
 	}
 	if l.internet, err = internet.New(); err != nil {
 		return nil, errors.Join(err, os.Remove(l.data))

@@ -15,11 +15,15 @@ type figure struct {
 	name     string
 	value    float64 // not finite: the figure has no meaning on this path, such as a ratio to a rate without a limit
 	decimals int
-	relative bool // the table shows the value divided by that of the control
+	relative bool // the table divides the value by the control's value
 }
 
 // format returns a table with a line for each figure of each trial that has a result, beside the figure of its control.
+// Without any result it is empty.
 func format(trials []*trial) string {
+	if !slices.ContainsFunc(trials, func(t *trial) bool { return t.path != Path{} && len(t.runs) > 0 }) {
+		return ""
+	}
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(w, "row\tlinks\tfigure\tmeasured\tcontrol") // a Builder does not fail

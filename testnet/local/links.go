@@ -78,6 +78,9 @@ func replace(p, given links.Path, flags *pflag.FlagSet) links.Path {
 
 // measureLinks provides the program and the group key in a temporary directory, which also gets the logs, and measures.
 func measureLinks(ctx context.Context, cmd *cobra.Command, o links.Options, keep bool) (err error) {
+	if _, err := os.ReadDir(o.Dir); err != nil {
+		return fmt.Errorf("%w; name another directory with --dir", err)
+	}
 	if o.Input, err = inputDir(ctx, o.Input); err != nil {
 		return err
 	}
