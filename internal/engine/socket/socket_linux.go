@@ -3,6 +3,7 @@ package socket
 import (
 	"errors"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -12,7 +13,19 @@ const maxUnsent = 32 << 10
 
 func tune(fd uintptr) {
 	_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent)
-	_ = preferBBR(int(fd)) // CheckBBR tells the reason
+	if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+		tuneForTrip(int(fd), time.Duration(info.Rtt)*time.Microsecond)
+	}
+}
+
+// bbrTrip is the round trip of a handshake from which on a connection gets BBR. A nearer peer repairs a loss quickly. And if its
+// link becomes slow, BBR would go on at the old rate for seconds, and send much twice.
+const bbrTrip = 5 * time.Millisecond
+
+func tuneForTrip(fd int, trip time.Duration) {
+	if trip >= bbrTrip {
+		_ = preferBBR(fd) // CheckBBR tells the reason
+	}
 }
 
 // preferBBR replaces the usual congestion controls, which take each lost packet for a full link. Any other one is a choice of
@@ -30,7 +43,7 @@ func congestionControl(fd int) (string, error) {
 	return strings.TrimRight(name, "\x00"), err
 }
 
-// CheckBBR returns the congestion control that Tune gives the connections of this process, and why it cannot be BBR. The error
+// CheckBBR returns the congestion control that Tune gives the far connections of this process, and why it cannot be BBR. The error
 // is errors.ErrUnsupported on systems other than Linux. CheckBBR sends nothing.
 func CheckBBR() (name string, err error) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)

@@ -3,6 +3,7 @@ package socket
 import (
 	"net"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
@@ -13,7 +14,7 @@ type elsewhere struct{ *net.TCPConn }
 
 func (elsewhere) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 4001} }
 
-func TestTuneAsksForBBRBeyondLoopback(t *testing.T) {
+func TestTune(t *testing.T) {
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	require.NoError(t, err)
 	defer l.Close()
@@ -39,8 +40,18 @@ func TestTuneAsksForBBRBeyondLoopback(t *testing.T) {
 
 	Tune(c)
 	require.Equal(t, "reno", get())
+	for trip, name := range []string{"reno", want} {
+		require.NoError(t, raw.Control(func(fd uintptr) { tuneForTrip(int(fd), bbrTrip-1+time.Duration(trip)) }))
+		require.Equal(t, name, get())
+	}
+	unsent := func() (limit int) {
+		require.NoError(t, raw.Control(func(fd uintptr) { limit, err = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT) }))
+		require.NoError(t, err)
+		return limit
+	}
+	require.NotEqual(t, maxUnsent, unsent())
 	Tune(elsewhere{c})
-	require.Equal(t, want, get())
+	require.Equal(t, maxUnsent, unsent())
 
 	require.NoError(t, c.Close())
 	Tune(elsewhere{c})
