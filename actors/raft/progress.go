@@ -54,6 +54,9 @@ func (p *progress) send(config codec.Configuration, leads bool) {
 			continue
 		}
 		report, version := *q, p.Network.Version(m.Peer)
+		if version >= codec.LinkVersion {
+			p.describe(&report, own.Role == codec.RoleVoter && m.Role == codec.RoleVoter)
+		}
 		if version >= codec.LinkVersion && (own.Role == codec.RoleObserver || m.Role == codec.RoleObserver) {
 			due, rests := p.resting.next(m.Peer, report, p.core.LeaderPeer(), now)
 			if !due {
@@ -66,9 +69,6 @@ func (p *progress) send(config codec.Configuration, leads bool) {
 		}
 		if own.Role == codec.RoleVoter && m.Role == codec.RoleVoter && version >= codec.ClockVersion {
 			report.Clock = state.Wall(now)
-		}
-		if version >= codec.LinkVersion {
-			p.describe(&report, own.Role == codec.RoleVoter && m.Role == codec.RoleVoter)
 		}
 		p.Network.SendRaft(m.Peer, p.Ledger.RaftID(), m.RaftID, &report, true)
 	}
