@@ -95,6 +95,7 @@ func TestProgressIsSent(t *testing.T) {
 		sent := 0
 		net := &actortest.Network{OnSendRaft: func(codec.RaftID, codec.Message) bool { sent++; return true }}
 		p := progress{base: newFollower(t, net), state: actortest.NewState(t).State, replay: &replay.Actor{}, resting: resting{}}
+		p.describe = func(*codec.Progress, bool) {}
 		config := p.core.Configuration()
 		p.send(config, false)
 		require.Zero(t, sent)
