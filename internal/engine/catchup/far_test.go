@@ -73,3 +73,14 @@ func TestSlowStartIsNotTrimmed(t *testing.T) {
 	p.Step(time.Second, BlockArrived{Peer: "A", Lease: x.lease.number, Data: w.data(0)})
 	require.False(t, x.lease.trimmed)
 }
+
+// A block that shrinks to almost nothing does not make its peer look slow, which would stretch its deadlines.
+func TestTinyBlockKeepsTheDeadlinesShort(t *testing.T) {
+	const size = 1 << 20
+	w := &world{size: func(uint64) int { return size }}
+	p := New(Config{Session: session, Target: 200})
+	p.Step(0, PeerOffered{Peer: "A", Reply: codec.AvailabilityReply{Nonce: session, Held: []codec.BlockRange{{To: 200}}, Head: codec.Head{Blocks: 200}}})
+	x := p.peers[0]
+	p.Step(400*time.Millisecond, BlockArrived{Peer: "A", Lease: x.lease.number, Data: w.data(0), Compressed: 1000})
+	require.Less(t, x.hedgeAfter(size), 5*time.Second)
+}

@@ -97,10 +97,7 @@ func (g *gain) add(size, sent int) int {
 	return int(float64(sent) * g.factor())
 }
 
-// maxGain bounds the factor, because the deadlines of a peer grow with it.
-const maxGain = 8
-
-func (g *gain) factor() float64 { return min(max(g.size/max(g.sent, 1), 1), maxGain) }
+func (g *gain) factor() float64 { return max(g.size/max(g.sent, 1), 1) }
 
 // trips holds the response times of the last leases, from which the round trip is
 // estimated.

@@ -90,7 +90,7 @@ func (x *peer) hedgeAfter(mean float64) time.Duration {
 
 // slowestBlock returns how long a block takes that does not shrink. The peer's rate is known.
 func (x *peer) slowestBlock(mean float64) time.Duration {
-	return take(mean*x.gain.factor(), x.rate.rate())
+	return take(mean*min(x.gain.factor(), maxGain), x.rate.rate())
 }
 
 // pause returns how long a working line may be silent. Lost packets cost several round
