@@ -77,6 +77,8 @@ func (r *requester) next() codec.Message {
 		return &b
 	case codec.TypeEnd:
 		m = &codec.End{}
+	case codec.TypeOutline:
+		m = &codec.Outline{}
 	case codec.TypeLeaves:
 		m = &codec.Leaves{}
 	default:

@@ -95,8 +95,8 @@ func stateProblems(c *status.Comparison) (out []problem) {
 	}
 	const tied = "%s and other members had different rows at index %d, first in table %s at key %s, and no majority shows which is right: " +
 		"back up each member's state with `logmesh backup` before you replace one; then run `logmesh verify`"
-	const wrong = "%s had other rows than the other members at index %d, first in table %s at key %s: stop it, delete the directory state in its group's directory, " +
-		"and start it again, so that it fetches the state; then run `logmesh verify`"
+	const wrong = "%s had other rows than the other members at index %d, first in table %s at key %s: stop it, " +
+		"rename the directory state in its group's directory to state.old, and start it again, so that it fetches what differs; then run `logmesh verify`"
 	text := wrong
 	if c.Tied {
 		text = tied

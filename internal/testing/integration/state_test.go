@@ -296,7 +296,7 @@ func TestVerifyOfTwo(t *testing.T) {
 	require.True(t, found.Tied)
 	require.Len(t, found.Differences, 1)
 	require.Equal(t, "key/001234", found.Differences[0].Key)
-	require.NotContains(t, fmt.Sprint(c.group[1].Status().Alerts), "delete the directory")
+	require.NotContains(t, fmt.Sprint(c.group[1].Status().Alerts), "rename the directory")
 }
 
 // A new node gets the state from all members at once, if they serve slowly. The leader gives less than the others.
