@@ -2,6 +2,7 @@ package catchup
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -31,4 +32,31 @@ func TestCosts(t *testing.T) {
 		require.Equal(t, c.fresh, k.Fresh(1000), name)
 		require.Equal(t, c.reuses, k.Reuses(), name)
 	}
+}
+
+// The first page of a checkpoint is tiny. It must not make the next lease long: pages that are outlined cannot be trimmed.
+func TestFirstPageIsNoMeasure(t *testing.T) {
+	of := codec.Checkpoint{Index: 9, Pages: 1000}
+	p := New(Config{Session: 1, Target: of.Pages, Checkpoint: of})
+	asked := uint64(0)
+	step := func(now time.Duration, e Event) {
+		for _, effect := range p.Step(now, e) {
+			send, _ := effect.(Send)
+			var ranges []codec.WantRange
+			switch m := send.Message.(type) {
+			case codec.Fetch:
+				ranges = m.Ranges
+			case codec.Extend:
+				ranges = m.Ranges
+			}
+			for _, r := range ranges {
+				asked += r.To - r.From
+			}
+		}
+	}
+	step(0, PeerOffered{Peer: "a", Reply: codec.AvailabilityReply{Nonce: 1, Checkpoint: of}})
+	require.Positive(t, asked)
+	step(100*time.Millisecond, BlockArrived{Peer: "a", Lease: 1, Data: make([]byte, 1000)})
+	require.EqualValues(t, 1, p.Counts().Blocks[BlockNew])
+	require.Less(t, asked, uint64(10))
 }

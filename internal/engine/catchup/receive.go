@@ -96,6 +96,7 @@ func (p *Plan) blockArrived(e BlockArrived) {
 	}
 	p.heard(x, len(e.Data), cmp.Or(e.Compressed, len(e.Data)))
 	missing := p.queue.missing(e.Number)
+	p.measure(e.Number, len(e.Data))
 	leased := p.discharge(x, e.Number, owed)
 	if !missing {
 		p.duplicate(x, e.sent())
@@ -134,6 +135,13 @@ func (p *Plan) heard(x *peer, size, sent int) {
 	}
 	x.rate.add(p.now, work)
 	x.trip = x.trips.lowest(x.rate.rate())
+}
+
+// measure updates the mean size of a block. The first page of a checkpoint may be tiny, and says nothing of the others.
+func (p *Plan) measure(number uint64, size int) {
+	if number == 0 && p.cfg.Checkpoint.Index != 0 {
+		return
+	}
 	if p.sized {
 		p.mean += (float64(size) - p.mean) / 16
 		p.usual += (float64(size) - p.usual) / 256
