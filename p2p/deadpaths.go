@@ -27,7 +27,9 @@ const minBeside = 2
 func (ps *paths) closeDead(p peer.ID, conns []network.Conn) {
 	n := ps.net
 	trips := int(4 * n.liveness.roundTrip(p) / checkEvery)
-	pinged := len(conns) > 1 || n.liveness.awaited(p)
+	awaited := n.liveness.awaited(p)
+	compares := len(conns) > 1 && (awaited || !ps.rest(conns))
+	pinged := compares || awaited
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	var answering []network.Conn
@@ -45,7 +47,7 @@ func (ps *paths) closeDead(p peer.ID, conns []network.Conn) {
 	}
 	for _, c := range conns {
 		x := ps.of(c)
-		if x.heard || len(conns) == 1 {
+		if x.heard || !compares {
 			continue
 		}
 		n.pingOnce(c)

@@ -54,6 +54,20 @@ func (n *Net) restGap(c network.Conn) int {
 	return restingGap
 }
 
+// rest reports whether all connections to a peer rest, and none has been silent for longer than that explains.
+func (ps *paths) rest(conns []network.Conn) bool {
+	groups := ps.net.openGroups()
+	return !slices.ContainsFunc(conns, func(c network.Conn) bool {
+		if carriesMesh(c) || !ps.net.mayRest(c, groups) {
+			return true
+		}
+		gap := time.Duration(ps.net.restGap(c)) * checkEvery
+		ps.mu.Lock()
+		defer ps.mu.Unlock()
+		return time.Since(ps.of(c).heardAt) > gap
+	})
+}
+
 // beats records a heartbeat of a peer, or its answer to one.
 func (l *liveness) beats(p peer.ID) {
 	l.mu.Lock()
