@@ -23,8 +23,8 @@ var (
 	}
 )
 
-// leaderFields order proposals and place the lead. Only peers of codec.LinkVersion get them.
-const leaderFields = `^Propose\.(Number|After) |^Progress\.(Priority|Majority|Stance|Successor) `
+// leaderFields order proposals, place the lead and spare links. Only peers of codec.LinkVersion get them.
+const leaderFields = `^Propose\.(Number|After) |^Progress\.(Priority|Majority|Stance|Successor|Rests) |^Compressed\.`
 
 // TestMessages: each version decodes what the other encodes. Nodes refuse messages with unknown
 // fields, so a new fact needs a new message, which only nodes of a new protocol version get.
