@@ -45,7 +45,7 @@ func TestPlanOfTickets(t *testing.T) {
 	const peer = "/ip4/127.0.0.1/tcp/4001/p2p/12D3KooWAfBVdmphtMFPVq3GEpcg3QMiRbrwD9mpd6D6fc4CswRw"
 	ticket := logmesh.Ticket{Network: "n", Group: "g", Peers: []string{peer}, Key: make([]byte, logmesh.GroupKeyBytes)}
 	a := &app{data: t.TempDir()}
-	p, err := a.plan(runFlags{role: "voter", join: []string{ticket.String(), peer}})
+	p, err := a.plan(runFlags{role: "voter", priority: "normal", join: []string{ticket.String(), peer}})
 	require.NoError(t, err)
 	require.Equal(t, "n", p.node.Network)
 	require.Equal(t, "g", p.group.Name)
@@ -59,7 +59,7 @@ func TestPlanOfTickets(t *testing.T) {
 	require.NoError(t, err)
 	require.ErrorContains(t, a.loadKeys(p), "there is no file")
 
-	p, err = a.plan(runFlags{role: "voter", join: []string{peer}})
+	p, err = a.plan(runFlags{role: "voter", priority: "normal", join: []string{peer}})
 	require.NoError(t, err)
 	require.Equal(t, logmesh.DefaultNetwork, p.node.Network)
 	require.Equal(t, logmesh.DefaultGroup, p.group.Name)
