@@ -55,7 +55,7 @@ func TestPlanOfTickets(t *testing.T) {
 	require.Equal(t, [][]byte{ticket.Key}, p.keys.keys)
 
 	// A key file takes precedence over a ticket's key.
-	p, err = a.plan(runFlags{role: "observer", join: []string{ticket.String()}, groupKey: "file"})
+	p, err = a.plan(runFlags{role: "observer", priority: "normal", join: []string{ticket.String()}, groupKey: "file"})
 	require.NoError(t, err)
 	require.ErrorContains(t, a.loadKeys(p), "there is no file")
 
