@@ -38,6 +38,8 @@ type (
 		State        bool           // fetch the group's state first, and then the log behind it
 		InBackground bool           // this member lacks nothing, and replaces damaged data. A checkpoint need not be ahead of its rows
 		Reply        *actor.Address // gets VotersStated and Done
+
+		afterState bool // an earlier session for this Want has fetched the state
 	}
 	// LeaderSeen names the leader that Raft follows. It is empty if there is none.
 	LeaderSeen struct{ Peer codec.PeerID }

@@ -22,6 +22,7 @@ import (
 	"github.com/logmesh/logmesh/actors/storer"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
+	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/ledger"
 	"github.com/logmesh/logmesh/internal/engine/state"
 )
@@ -62,7 +63,12 @@ func newSyncer(t *testing.T, peers ...*actortest.Peer) *syncer {
 
 func newSyncerOn(t *testing.T, l *ledger.Ledger, peers ...*actortest.Peer) *syncer {
 	t.Helper()
-	x := &syncer{t: t, ledger: l, state: actortest.NewState(t), peers: map[codec.PeerID]*actortest.Peer{}}
+	return newSyncerWith(t, l, actortest.NewState(t), peers...)
+}
+
+func newSyncerWith(t *testing.T, l *ledger.Ledger, s *actortest.State, peers ...*actortest.Peer) *syncer {
+	t.Helper()
+	x := &syncer{t: t, ledger: l, state: s, peers: map[codec.PeerID]*actortest.Peer{}}
 	x.net = &actortest.Network{OnOpenSync: x.open, OnBroadcast: x.broadcast}
 	for _, p := range peers {
 		x.peers[p.ID] = p
@@ -73,7 +79,9 @@ func newSyncerOn(t *testing.T, l *ledger.Ledger, peers ...*actortest.Peer) *sync
 	env.Logger, env.Fail, env.Announce = x.logs.Logger(), x.fail, x.record
 	x.asker = actortest.NewInbox(env)
 	rows := x.state.State
-	x.replay.Start(env, replay.Config{State: rows, Executor: state.NewExecutor(rows, nil), Client: actortest.NewClient(), Provider: &provider.Actor{}})
+	raft := new(actor.Address)
+	env.Spawn(raft, "raft", aligner{x}, env.Fail)
+	x.replay.Start(env, replay.Config{State: rows, Executor: state.NewExecutor(rows, nil), Client: actortest.NewClient(), Provider: &provider.Actor{}, Raft: raft})
 	storer.Start(&x.storer, env, &x.replay)
 	nonce := uint64(0)
 	x.coord = newCoordinator(&x.Actor, env, Config{
@@ -82,6 +90,18 @@ func newSyncerOn(t *testing.T, l *ledger.Ledger, peers ...*actortest.Peer) *sync
 	})
 	x.coord.Spawn(&x.Address, "coordinator", x.coord, env.Fail)
 	return x
+}
+
+// aligner takes the place of the Raft actor.
+type aligner struct{ x *syncer }
+
+func (a aligner) Receive(m any) {
+	if m, ok := m.(replay.AlignLog); ok {
+		if err := groupdir.Align(a.x.ledger, m.Origin); err != nil {
+			a.x.t.Error(err)
+		}
+		a.x.replay.Send(replay.LogAligned(m))
+	}
 }
 
 type divergenceError struct{ Divergence }

@@ -8,6 +8,7 @@ import (
 	"github.com/logmesh/logmesh/actors/replay"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/catchup"
+	"github.com/logmesh/logmesh/internal/engine/ledger"
 	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
@@ -53,7 +54,11 @@ func (c *coordinator) prefersState(root codec.SizedRoot) bool {
 	if have < root.Blocks {
 		return len(s.offers) > 0
 	}
-	return !c.cfg.Archive && c.costs().PrefersState(missing)
+	k := c.costs()
+	free := max(c.Ledger.Left(c.Sched.Now()), ledger.DefaultReserve) - ledger.DefaultReserve
+	k.Room = uint64(free) > k.State || c.cfg.State.Receiving() != 0 // an interrupted transfer has taken its part of the room
+	k.AfterState = s.want.afterState
+	return !c.cfg.Archive && k.PrefersState(missing)
 }
 
 // sizes returns the mean size of a block and the size of the state, as the peers offer them.
@@ -230,7 +235,7 @@ func (c *coordinator) stateReplaced(m replay.StateReplaced) {
 	case m.Err != nil:
 		c.finish(m.Err)
 	default:
-		c.s.want.State = false
+		c.s.want.State, c.s.want.afterState = false, true
 		c.restart()
 	}
 }

@@ -38,6 +38,12 @@ type Log struct {
 // flavour distinguishes logs with the same founding.
 func NewLog(t testing.TB, blocks, size int, flavour string) *Log {
 	t.Helper()
+	return NewLogOfRows(t, blocks, size, flavour, func(int) string { return "" })
+}
+
+// NewLogOfRows is like NewLog, but the commands write many rows. key returns the key for the entry at a place.
+func NewLogOfRows(t testing.TB, blocks, size int, flavour string, key func(place int) string) *Log {
+	t.Helper()
 	first, err := consensus.Founding(7, codec.ConfigContext{
 		Peer: "founder", Role: codec.RoleVoter, Nonce: make([]byte, codec.FoundingNonce), Target: 3,
 	})
@@ -53,7 +59,7 @@ func NewLog(t testing.TB, blocks, size int, flavour string) *Log {
 			data := append(fmt.Appendf(nil, "%s %d ", flavour, i), bytes.Repeat([]byte{'x'}, size)...)
 			l.Entries = append(l.Entries, codec.Entry{
 				Index: codec.Index(i + 1), Term: 1, Kind: codec.KindCommand,
-				Data: chain.Set(nil, codec.Command{Session: 2, Seq: uint64(i), Low: uint64(i)}, lastRow, data),
+				Data: chain.Set(nil, codec.Command{Session: 2, Seq: uint64(i), Low: uint64(i)}, lastRow+key(i), data),
 			})
 		}
 		if !fill.Add(len(l.Entries[i].Data)) {

@@ -26,7 +26,10 @@ type Costs struct {
 	Entries uint64 // mean number of entries in a block
 	State   uint64
 	Old     uint64 // size of this node's old rows; 0 if no peer sends outlines
-	Far     bool   // all peers are at least FarRoundTrip away
+
+	Far        bool // all peers are at least FarRoundTrip away
+	Room       bool // the disk has room for a second copy of the state
+	AfterState bool // this catch-up has fetched the state already
 }
 
 // Reuses reports whether the old rows can save more than outlines cost.
@@ -36,9 +39,10 @@ func (k Costs) Reuses() bool { return k.Old > k.State/outlineShare }
 func (k Costs) hasMost() bool { return k.Old > k.State/2 }
 
 // PrefersState reports whether the state costs less than a number of blocks. A node with most of the rows fetches only those
-// that the blocks have changed, and each of them once. But all members read their whole state for that.
+// that the blocks have changed, and each of them once. But all members read their whole state for that, and the node writes it.
+// So it does that once, or a group that writes would outrun each copy.
 func (k Costs) PrefersState(blocks uint64) bool {
-	if k.Far && k.hasMost() {
+	if k.Far && k.hasMost() && k.Room && !k.AfterState {
 		return k.Block*blocks > max(leastFarLog, k.State/farLogShare)
 	}
 	return k.Block*blocks > max(LeastLog, k.State)

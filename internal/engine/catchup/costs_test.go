@@ -26,7 +26,7 @@ func TestCosts(t *testing.T) {
 		"far":             {128, 128, true, 16, 980, true},
 		"far, small":      {1, 1, true, 4, 1000, true},
 	} {
-		k := Costs{Block: mib, Entries: 10, State: c.state * mib, Old: c.old * mib, Far: c.far}
+		k := Costs{Block: mib, Entries: 10, State: c.state * mib, Old: c.old * mib, Far: c.far, Room: true}
 		require.False(t, k.PrefersState(c.mostLog), name)
 		require.True(t, k.PrefersState(c.mostLog+1), name)
 		require.Equal(t, c.fresh, k.Fresh(1000), name)
