@@ -210,6 +210,17 @@ func TestUselessOutlines(t *testing.T) {
 	require.Greater(t, c.reused, (n-20)*len(known))
 }
 
+// A patch does not wait behind pages that are sent whole. The requester can store none of them before it.
+func TestPatchTakesItsTurn(t *testing.T) {
+	page := newTable(rand.New(rand.NewPCG(1, 2)), 3, 100).pages(pageBytes)[0]
+	var s Sender
+	s.SentOutline(s.Outline(page))
+	s.SentWhole(pageBytes)
+	require.NoError(t, s.Want(codec.WantRows{Runs: []byte{3}}))
+	_, due := s.Due(true)
+	require.True(t, due)
+}
+
 func TestRequesterBreaksTheRules(t *testing.T) {
 	page := newTable(rand.New(rand.NewPCG(1, 2)), 3, 100).pages(pageBytes)[0]
 	outlined := func() *Sender {

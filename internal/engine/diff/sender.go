@@ -20,9 +20,9 @@ const (
 // Sender is the provider's side of one stream. It decides which pages are outlined, and keeps the outlines' order. The zero
 // value is ready for use.
 type Sender struct {
-	open     []outlined       // pages that were outlined and not sent, in order
-	wanted   []codec.WantRows // the answers to the first ones of open
-	outlined bool             // the last frame was an outline
+	open    []outlined       // pages that were outlined and not sent, in order
+	wanted  []codec.WantRows // the answers to the first ones of open
+	patched bool             // the last frame was a patch
 
 	useless bool // the last outline was larger than the rows that it saved
 	waste   int  // bytes; see maxWaste
@@ -52,9 +52,9 @@ func (s *Sender) Want(m codec.WantRows) error {
 }
 
 // Due returns the outlined page that is to be sent now, if there is one. more says that the lease has further pages.
-// Their outlines take turns with the patches, so that the link is busy during the round trip of an outline.
+// They take turns with the patches, so that the link is busy during the round trip of an outline.
 func (s *Sender) Due(more bool) (number uint64, ok bool) {
-	if len(s.wanted) == 0 || more && !s.outlined && !s.Full() && s.waste < maxWaste {
+	if len(s.wanted) == 0 || more && s.patched && !s.Full() && s.waste < maxWaste {
 		return 0, false
 	}
 	return s.wanted[0].Number, true
@@ -109,7 +109,7 @@ func (s *Sender) Patch(page []byte) ([]byte, error) {
 
 // SentOutline records that an outline was sent.
 func (s *Sender) SentOutline(o *codec.Outline) {
-	s.open, s.outlined = append(s.open, outlined{o.Number, Size(o)}), true
+	s.open, s.patched = append(s.open, outlined{o.Number, Size(o)}), false
 	if s.useless {
 		s.waste += Size(o)
 	}
@@ -122,9 +122,10 @@ func (s *Sender) SentPatch(page, patch int) {
 	}
 	s.open, s.wanted = s.open[1:], s.wanted[1:]
 	s.SentWhole(page)
+	s.patched = true
 }
 
 // SentWhole records that a page of this size was sent without an outline.
 func (s *Sender) SentWhole(page int) {
-	s.outlined, s.waste = false, max(s.waste-page/wasteShare, 0)
+	s.patched, s.waste = false, max(s.waste-page/wasteShare, 0)
 }
