@@ -2,9 +2,11 @@ package disk_test
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh/internal/engine/state"
@@ -44,4 +46,42 @@ func TestFormerRows(t *testing.T) {
 		require.Zero(t, countOld(s))
 		require.Equal(t, before, files(t, fs, "state"))
 	}
+}
+
+// readFS counts the open files of the directory "state".
+type readFS struct {
+	vfs.FS
+	open *atomic.Int64
+}
+
+type readFile struct {
+	vfs.File
+	open *atomic.Int64
+}
+
+func (fs readFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	f, err := fs.FS.Open(name, opts...)
+	if err != nil || !strings.HasPrefix(name, "state") {
+		return f, err
+	}
+	fs.open.Add(1)
+	return readFile{f, fs.open}, nil
+}
+
+func (f readFile) Close() error {
+	f.open.Add(-1)
+	return f.File.Close()
+}
+
+// A node goes on with the log after it has read rows that were set aside. It closes their files, which may then be deleted.
+func TestFormerRowsAreClosed(t *testing.T) {
+	fs, log := readFS{stored(t), new(atomic.Int64)}, has
+	log.Former = []string{"state"}
+	s, err := disk.Open(fs, "new", 100, quiet, log)
+	require.NoError(t, err)
+	require.Positive(t, countOld(s))
+	require.Positive(t, fs.open.Load())
+	require.NoError(t, s.Apply(time.Now(), entries(100, 1), nil))
+	require.Zero(t, fs.open.Load())
+	require.NoError(t, s.Close())
 }
