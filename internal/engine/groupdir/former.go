@@ -10,6 +10,7 @@ import (
 
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
+	"github.com/logmesh/logmesh/internal/engine/database"
 	"github.com/logmesh/logmesh/internal/engine/ledger"
 	"github.com/logmesh/logmesh/internal/engine/state/disk"
 )
@@ -34,9 +35,17 @@ func former(dir string) string {
 	return filepath.Join(filepath.Dir(filepath.Dir(dir)), "former", filepath.Base(dir))
 }
 
-// formerRows returns the places of old rows: where SetAside moves them, and where the manual tells people to.
-func formerRows(dir string) []string {
-	return []string{filepath.Join(former(dir), disk.Dir), filepath.Join(dir+".old", disk.Dir), filepath.Join(dir, disk.Dir+".old")}
+// formerRows returns the places of a group's old rows, the most recent first: where SetAside moves them, and where the manual
+// tells people to. Peers learn which old rows match theirs, so the rows of another group must not be among them.
+func formerRows(dir string, group codec.GroupID) []string {
+	places := []string{filepath.Join(dir, disk.Dir+".old"), filepath.Join(former(dir), disk.Dir)}
+	if _, err := os.Stat(dir + ".old"); err != nil {
+		return places
+	}
+	if st, _ := ledger.Stat(database.Unlocked(vfs.Default), dir+".old"); st.Group == group { // the name of another group may end in ".old"
+		places = append(places, filepath.Join(dir+".old", disk.Dir))
+	}
+	return places
 }
 
 // SetAside moves the directory of a removed member away, so that the node can join the group as a new member.

@@ -87,7 +87,7 @@ func (m *Member) OpenRows(store state.Store) (err error) {
 			Has:    func(i codec.Index, term codec.Term) bool { return Has(m.Ledger, i, term) },
 			Whole:  m.Ledger.Begin().Index == 0,
 			Alone:  len(config.Members) == 1 && config.Members[0].Peer == m.opts.Peer,
-			Former: formerRows(m.opts.Dir),
+			Former: formerRows(m.opts.Dir, m.opts.Group),
 		})
 	}
 	if err != nil {

@@ -29,3 +29,26 @@ func TestStartDropsCopiesForRoom(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, m.Close())
 }
+
+// The directory NAME.old has old rows only if it is of the same group. Otherwise it is that of a group with that name, which may run.
+func TestOldRowsOfAnotherGroup(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), GroupsDir, "main")
+	open := func(dir string, group codec.GroupID) *Member {
+		m, err := Open(ledger.Options{Dir: dir, Group: group, Peer: "peer"})
+		require.NoError(t, err)
+		require.NoError(t, m.OpenRows(nil))
+		return m
+	}
+	hasOldRows := func(group codec.GroupID) bool {
+		require.NoError(t, os.RemoveAll(dir))
+		m := open(dir, group)
+		size := m.State.OldRows().Size()
+		require.NoError(t, m.Close())
+		return size > 0
+	}
+	other := open(dir+".old", codec.GroupID{2})
+	require.False(t, hasOldRows(codec.GroupID{1}))
+	require.NoError(t, other.Close())
+	require.False(t, hasOldRows(codec.GroupID{1}))
+	require.True(t, hasOldRows(codec.GroupID{2}))
+}

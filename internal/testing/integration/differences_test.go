@@ -58,6 +58,14 @@ func TestOnlyWhatDiffers(t *testing.T) {
 	c.start(1)
 	c.requireReused(1)
 
+	t.Log("it has left, and returns")
+	require.NoError(t, c.group[1].Leave(testContext(t)))
+	c.stop(1)
+	c.start(1)
+	c.settle(3)
+	c.requireReused(1)
+	require.Eventually(t, func() bool { return os.IsNotExist(stat(filepath.Join(c.data(1), "former"))) }, longtest.Patience, 20*time.Millisecond)
+
 	t.Log("its group is restored")
 	var backup bytes.Buffer
 	_, err = c.group[0].Backup(testContext(t), &backup)
