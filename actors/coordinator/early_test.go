@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -53,6 +54,7 @@ func TestEarlyFetch(t *testing.T) {
 				answered, err := x.done(time.Minute)
 				require.True(t, answered)
 				require.NoError(t, err)
+				require.Equal(t, strings.Count(x.logs.String(), "catch-up begins"), strings.Count(x.logs.String(), "catch-up done"))
 				if blocks := int(x.ledger.Head().Blocks); c.head == 9 {
 					require.Equal(t, c.later, served()-c.early)
 					x.requireHas(log, 9)

@@ -137,7 +137,7 @@ func (r *reporter) ended(s *session, err error) *status.SyncStatus {
 		r.sums.Ended = map[Outcome]uint64{}
 	}
 	r.sums.Ended[outcome]++
-	if err != nil || st.Needed > 0 {
+	if err != nil || st.Needed > 0 && s.early == nil { // an early fetch that nobody confirmed has not begun
 		r.announceEnd(st, err)
 		past := []endedSession{{st, blocks}}
 		if old := r.shared.past.Load(); old != nil {
