@@ -1,6 +1,7 @@
 package disk_test
 
 import (
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -83,5 +84,55 @@ func TestFormerRowsAreClosed(t *testing.T) {
 	require.Positive(t, fs.open.Load())
 	require.NoError(t, s.Apply(time.Now(), entries(100, 1), nil))
 	require.Zero(t, fs.open.Load())
+	require.NoError(t, s.Close())
+}
+
+// The power fails while a node replaces rows that it has set aside. It keeps them, and the finished pages, until it has new rows.
+func TestCrashKeepsOldRows(t *testing.T) {
+	source, err := state.Open(state.NewMemory())
+	require.NoError(t, err)
+	log := bigEntries(200, 60_000)
+	require.NoError(t, source.Apply(time.Now(), log, nil))
+	c := kept(t, source)
+	list, fs := pages(t, c), vfs.NewCrashableMem()
+	s, err := disk.Open(fs, "state", 100, quiet, has)
+	require.NoError(t, err)
+	require.NoError(t, s.Apply(time.Now(), log[:10], nil))
+	old := countOld(s)
+	require.NoError(t, s.Close())
+	mark, err := fs.Create("state/1.damaged", vfs.WriteCategoryUnspecified)
+	require.NoError(t, err)
+	require.NoError(t, mark.Close())
+
+	s, err = disk.Open(fs, "state", 100, quiet, has)
+	require.NoError(t, err)
+	require.Zero(t, s.Receiving())
+	in, err := s.Receive(c.Checkpoint)
+	require.NoError(t, err)
+	require.NoError(t, in.Add(list[:len(list)-1]))
+	require.NoError(t, in.Close())
+	fs = fs.CrashClone(vfs.CrashCloneCfg{})
+	require.NoError(t, s.Close())
+
+	s, err = disk.Open(fs, "state", 100, quiet, has)
+	require.NoError(t, err)
+	require.Zero(t, s.At().Index)
+	require.Equal(t, old, countOld(s))
+	require.Equal(t, c.Index, s.Receiving())
+	in, err = s.Receive(c.Checkpoint)
+	require.NoError(t, err)
+	require.Positive(t, in.Pages())
+	require.NoError(t, in.Add(list[in.Pages():]))
+	fresh, err := in.Finish()
+	require.NoError(t, err)
+	fs = fs.CrashClone(vfs.CrashCloneCfg{})
+	require.NoError(t, errors.Join(s.Detach(), fresh.Close()))
+
+	s, err = disk.Open(fs, "state", 100, quiet, has)
+	require.NoError(t, err)
+	require.Equal(t, c.Index, s.At().Index)
+	require.Zero(t, s.Receiving())
+	_, err = fs.Stat("state/damaged-1")
+	require.Error(t, err)
 	require.NoError(t, s.Close())
 }
