@@ -39,7 +39,8 @@ type (
 		InBackground bool           // this member lacks nothing, and replaces damaged data. A checkpoint need not be ahead of its rows
 		Reply        *actor.Address // gets VotersStated and Done
 
-		afterState bool // an earlier session for this Want has fetched the state
+		afterState bool // an earlier session for this Want has chosen or fetched the state
+		optional   bool // State is set only to fetch differences, and the log would do
 	}
 	// LeaderSeen names the leader that Raft follows. It is empty if there is none.
 	LeaderSeen struct{ Peer codec.PeerID }

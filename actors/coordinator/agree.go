@@ -173,7 +173,8 @@ func (c *coordinator) aim(root codec.SizedRoot) {
 	s := c.s
 	s.aimed = true
 	if s.root.Blocks == 0 && root.Blocks > s.from && c.prefersState(root) {
-		s.want.State = true
+		s.want.State, s.want.afterState = true, true
+		s.want.optional = !c.prefersState(root) // without the rule for differences
 		c.restart()
 		return
 	}

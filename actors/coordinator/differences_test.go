@@ -164,6 +164,18 @@ func TestWaitForRecentCheckpoint(t *testing.T) {
 	}
 }
 
+// The voters make no checkpoint. A node that wanted one only for the differences fetches the log.
+func TestNoCheckpointForDifferences(t *testing.T) {
+	log := logOfTable(t)
+	synctest.Test(t, func(t *testing.T) {
+		x, _ := newVoters(t, log, 0).farNode(stateAt(t, log, filled))
+		x.want(Want{Why: "test"})
+		answered, _ := x.done(optionalWait)
+		require.False(t, answered)
+		x.requireStates(log, 0)
+	})
+}
+
 // A new node has most of the rows once it has fetched the state. It goes on with the log, and not with the state again.
 func TestStateIsFetchedOnce(t *testing.T) {
 	log := logOfTable(t)

@@ -171,6 +171,9 @@ func (c *coordinator) askPeers() {
 	case s.probes() && elapsed > probeTimeout:
 		c.finish(nil) // no peer answers: leave it to Raft
 		return
+	case s.want.optional && elapsed > optionalWait:
+		c.returnToLog() // the voters' disks may be full, or their states differ
+		return
 	case !s.repairs() && s.root.Blocks == 0 && elapsed > agreeTimeout:
 		err := &AgreementError{}
 		if s.agree != nil {

@@ -20,6 +20,9 @@ const (
 	markRetry  = 5 * time.Second         // after this time another mark is tried
 	pageWait   = 5 * time.Second         // after this time without a holder of a page, another checkpoint is chosen
 	freshWait  = 10 * time.Second        // after this time a node with old rows takes a checkpoint that is not recent
+
+	// optionalWait is how long a node waits for any checkpoint if the log would do. The session would fail after a minute.
+	optionalWait = 45 * time.Second
 )
 
 // stateFetch is the part of a session that fetches the group's state, instead of its history: the pages
@@ -235,9 +238,15 @@ func (c *coordinator) stateReplaced(m replay.StateReplaced) {
 	case m.Err != nil:
 		c.finish(m.Err)
 	default:
-		c.s.want.State, c.s.want.afterState = false, true
-		c.restart()
+		c.returnToLog()
 	}
+}
+
+// returnToLog continues with a session that fetches blocks.
+func (c *coordinator) returnToLog() {
+	w := &c.s.want
+	w.State, w.optional, w.afterState = false, false, true
+	c.restart()
 }
 
 // sortedPeers returns the keys of offers in order, so that simulations are reproducible.

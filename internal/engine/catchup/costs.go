@@ -29,7 +29,7 @@ type Costs struct {
 
 	Far        bool // all peers are at least FarRoundTrip away
 	Room       bool // the disk has room for a second copy of the state
-	AfterState bool // this catch-up has fetched the state already
+	AfterState bool // this catch-up has tried the state already
 }
 
 // Reuses reports whether the old rows can save more than outlines cost.
