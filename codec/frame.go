@@ -85,7 +85,7 @@ var frameTypes = map[FrameType]struct {
 	TypeRemovedAt: {"RemovedAt", 1 << 10},
 	TypeProgress:  {"Progress", 1 << 10},
 
-	TypeCompressed: {"Compressed", 4 << 20},
+	TypeCompressed: {"Compressed", 3 << 19},
 
 	TypeOpen:                {"Open", 1 << 10},
 	TypeAvailabilityRequest: {"AvailabilityRequest", 1 << 10},

@@ -105,17 +105,7 @@ func (g *Group) ask(ctx context.Context, b *bond, m codec.Message) (*stream, err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	raw, err := g.openOn(ctx, b.peer, protoCall)
-	if err != nil {
-		return nil, err
-	}
-	s := newStream(raw, g, b)
-	defer context.AfterFunc(ctx, func() { _ = s.ResetWithError(codeClosed) })()
-	if err := s.sendEntries(g.newOpen(), q); err != nil {
-		_ = s.ResetWithError(codeProtocol)
-		return nil, explain(err)
-	}
-	return s, nil
+	return g.openStream(ctx, b, protoCall, g.newOpen(), q)
 }
 
 // Alive reports whether a peer is bonded and not silent.
@@ -132,14 +122,14 @@ func serveCall(s *stream, _ codec.RaftOpen) network.StreamErrorCode {
 		&codec.Retarget{}, &codec.Return{}, &codec.Restrict{}, &codec.SetRight{}, &codec.Revoke{}, &codec.Present{}, &codec.Keys{},
 	}
 	if g.linked(s.bond.peer, (*link).entitled) {
-		gate, from = g.calls, &frameReader{stream: s}
+		gate, from, questions = g.calls, &frameReader{stream: s}, append(questions, &codec.Compressed{})
 	}
 	if !gate.enter(s.bond.peer) {
 		return codeBusy
 	}
 	defer gate.leave(s.bond.peer)
 	_ = s.SetReadDeadline(time.Now().Add(g.net.wait.frame))
-	question, _, err := receiveOne(from, nil, append(questions, &codec.Compressed{})...)
+	question, _, err := receiveOne(from, nil, questions...)
 	if compressed, ok := question.(*codec.Compressed); ok && err == nil {
 		question = &codec.Propose{}
 		err = g.net.compressor.decompress(compressed, question)

@@ -39,14 +39,14 @@ func newCompressor() compressor {
 	}
 }
 
-// compress returns a frame with the message Compressed, or else frame itself if that saves less than a tenth.
+// compress returns a frame with the message Compressed, or else frame itself if that saves less than a tenth or is too large.
 func (c compressor) compress(frame []byte) ([]byte, error) {
 	e, err := c.encoder()
 	if err != nil {
 		return nil, err
 	}
 	data := e.EncodeAll(frame, make([]byte, 0, len(frame)))
-	if len(data) > len(frame)*9/10 {
+	if len(data) > min(len(frame)*9/10, codec.TypeCompressed.Limit()-itemCost) {
 		return frame, nil
 	}
 	return codec.AppendFrame(nil, &codec.Compressed{Frame: data})
@@ -69,29 +69,17 @@ func (c compressor) decompress(m *codec.Compressed, into codec.Message) error {
 	return err
 }
 
-// sendEntries is send for a last message that has entries or commands. It compresses that one if the link is far or slow.
-func (s *stream) sendEntries(all ...codec.Message) (err error) {
-	frames, last := s.out[:0], 0
-	for _, m := range all {
-		last = len(frames)
-		if frames, err = codec.AppendFrame(frames, m); err != nil {
-			return err
-		}
-	}
-	s.out = keep(frames)
-	if len(frames)-last >= minCompressed && s.bond.version >= codec.LinkVersion && s.farOrSlow() {
-		frame, err := s.group.net.compressor.compress(frames[last:])
-		if err != nil {
-			return err
-		}
-		frames = append(frames[:last], frame...)
-	}
-	began := time.Now()
-	err = s.writeFrames(frames)
-	if took := time.Since(began); took >= slowWrite && float64(len(frames))/took.Seconds() < slowRate {
+// compresses reports whether a frame of this size with m is worth compressing: it has entries or commands, and the link is far or slow.
+func (s *stream) compresses(m codec.Message, size int) bool {
+	t := codec.TypeOf(m)
+	return size >= minCompressed && (t == codec.TypeRaftBatch || t == codec.TypePropose) && s.bond.version >= codec.LinkVersion && s.farOrSlow()
+}
+
+// timeWrite notices a slow link by a write of size bytes that has just ended.
+func (s *stream) timeWrite(size int, began time.Time) {
+	if took := time.Since(began); took >= slowWrite && float64(size)/took.Seconds() < slowRate {
 		s.bond.slowAt.Store(new(time.Now()))
 	}
-	return err
 }
 
 func (s *stream) farOrSlow() bool {

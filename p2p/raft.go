@@ -113,10 +113,7 @@ func (s *sender) write(o outgoing) error {
 	if err := s.open(o.from, o.to); err != nil {
 		return err
 	}
-	if s.proto == protoHeartbeat {
-		return explain(s.out.send(o.m))
-	}
-	return explain(s.out.sendEntries(o.m))
+	return explain(s.out.send(o.m))
 }
 
 // open opens a stream for the pair of ids if there is none.

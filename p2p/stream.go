@@ -101,15 +101,24 @@ func (s *stream) ResetWithError(code network.StreamErrorCode) error {
 	return s.Stream.ResetWithError(code)
 }
 
-// send writes frames together, within the deadline for writing.
+// send writes frames together, within the deadline for writing. It compresses entries and commands if the link is far or slow.
 func (s *stream) send(all ...codec.Message) (err error) {
 	frames := s.out[:0]
 	for _, m := range all {
+		start := len(frames)
 		if frames, err = codec.AppendFrame(frames, m); err != nil {
 			return err
 		}
+		if s.compresses(m, len(frames)-start) {
+			frame, err := s.group.net.compressor.compress(frames[start:])
+			if err != nil {
+				return err
+			}
+			frames = append(frames[:start], frame...)
+		}
 	}
 	s.out = keep(frames)
+	defer s.timeWrite(len(frames), time.Now())
 	return s.writeFrames(frames)
 }
 
