@@ -224,7 +224,7 @@ func (g *Group) openStream(ctx context.Context, b *bond, proto protocol.ID, firs
 		return nil, err
 	}
 	s := newStream(raw, g, b)
-	defer context.AfterFunc(ctx, func() { _ = s.ResetWithError(codeClosed) })()
+	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
 	if err := s.send(first...); err != nil {
 		_ = s.ResetWithError(codeProtocol)
 		return nil, explain(err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"testing"
 	"time"
 
@@ -65,6 +66,34 @@ func TestCallEnds(t *testing.T) {
 	_, err := b.group.Call(ctx, a.id(), &codec.Members{})
 	require.ErrorIs(t, err, context.Canceled)
 	require.NoError(t, a.group.Close(), "the handler's context ends with the group")
+}
+
+// The answer to a call that its caller has given up ends no bond, and so no other stream.
+func TestAbandonedCallKeepsTheBond(t *testing.T) {
+	a := start(t, 1, nil)
+	ctx, cancel := context.WithCancel(t.Context())
+	abandoned := make(chan struct{})
+	a.called = func(_ context.Context, m codec.Message) codec.Answer {
+		if _, first := m.(*codec.Members); first {
+			cancel()
+			<-abandoned
+		}
+		return codec.Answer{Status: codec.CallOK}
+	}
+	b := start(t, 2, nil, a)
+	bonded(t, a, b)
+	bond := a.group.bond(b.net.id)
+	_, err := b.group.Call(ctx, a.id(), &codec.Members{})
+	require.ErrorIs(t, err, context.Canceled)
+	_, err = b.group.Call(t.Context(), a.id(), &codec.ReadIndex{}) // it follows the reset
+	require.NoError(t, err)
+	close(abandoned)
+	require.Eventually(t, func() bool {
+		return !slices.ContainsFunc(a.net.host.Network().Conns(), func(c network.Conn) bool {
+			return slices.ContainsFunc(c.GetStreams(), func(s network.Stream) bool { return s.Protocol() == protoCall })
+		})
+	}, patience, tick)
+	require.Same(t, bond, a.group.bond(b.net.id))
 }
 
 func TestRaftStream(t *testing.T) {
