@@ -93,14 +93,15 @@ func (r *recorder) ServeSync(from codec.PeerID, s Stream) {
 
 func (r *recorder) RaftReceived(_ codec.PeerID, open codec.RaftOpen, m codec.Message) []codec.Message {
 	r.mu.Lock()
-	defer r.mu.Unlock()
 	if _, ok := m.(*codec.RaftOpen); ok {
 		r.opens = append(r.opens, open)
 	} else {
 		r.raft = append(r.raft, m)
 	}
-	if r.heard != nil {
-		return r.heard(m)
+	heard := r.heard
+	r.mu.Unlock()
+	if heard != nil {
+		return heard(m)
 	}
 	return nil
 }

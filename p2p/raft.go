@@ -42,8 +42,8 @@ func (g *Group) SendRaft(to codec.PeerID, from, id codec.RaftID, m codec.Message
 	return q.push(newOutgoing(from, id, m, droppable))
 }
 
-// DropAppends drops the large messages that wait for the Raft streams. A node calls it when it leads no more: on a slow
-// link they would delay its votes, and the election of the next leader.
+// DropAppends drops the large messages that wait for the Raft streams or are being written. A node calls it when it leads
+// no more: on a slow link they would delay its votes, and their bytes would keep the followers from an election.
 func (g *Group) DropAppends() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -113,7 +113,18 @@ func (s *sender) write(o outgoing) error {
 	if err := s.open(o.from, o.to); err != nil {
 		return err
 	}
-	return explain(s.out.send(o.m))
+	out := s.out
+	if o.size <= largeBytes {
+		return explain(out.send(o.m))
+	}
+	done := s.queue.writesLarge(func() { s.group.wg.Go(func() { _ = out.Reset() }) })
+	err := out.send(o.m)
+	if done() {
+		_ = out.Reset()
+		s.close()
+		return nil
+	}
+	return explain(err)
 }
 
 // open opens a stream for the pair of ids if there is none.

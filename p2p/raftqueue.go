@@ -45,6 +45,7 @@ type raftQueue struct {
 	items     []outgoing
 	bytes     int
 	droppable int
+	abort     func() // ends the write of a large frame; nil: none is being written
 }
 
 func newRaftQueue() *raftQueue { return &raftQueue{wake: make(chan struct{}, 1)} }
@@ -70,10 +71,28 @@ func (q *raftQueue) push(o outgoing) bool {
 	return true
 }
 
-// dropLarge drops the messages above largeBytes.
+// writesLarge records the write of a large frame, which dropLarge ends by abort. done ends the record, and reports whether that happened.
+func (q *raftQueue) writesLarge(abort func()) (done func() (aborted bool)) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.abort = abort
+	return func() bool {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		aborted := q.abort == nil
+		q.abort = nil
+		return aborted
+	}
+}
+
+// dropLarge drops the messages above largeBytes, and ends the write of such a frame.
 func (q *raftQueue) dropLarge() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if q.abort != nil {
+		q.abort()
+		q.abort = nil
+	}
 	q.items = slices.DeleteFunc(q.items, func(o outgoing) bool {
 		if o.size > largeBytes {
 			q.forget(o)

@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"slices"
@@ -152,6 +153,32 @@ func TestDropLarge(t *testing.T) {
 	o, _ := q.take()
 	require.Equal(t, &codec.RaftBatch{Messages: [][]byte{{0}, {0, 0}}}, o.m)
 	require.Zero(t, q.bytes)
+}
+
+// It also gives up the append that it is writing. Its vote does not wait for that.
+func TestDropAppendsEndsTheWrite(t *testing.T) {
+	a := start(t, 1, nil)
+	stalled, resume := make(chan struct{}), make(chan struct{})
+	defer close(resume)
+	vote, large := &codec.RaftBatch{Messages: [][]byte{{1}}}, make([]byte, 3<<20)
+	_, _ = rand.Read(large) // it never fails
+	a.heard = func(m codec.Message) []codec.Message {
+		if _, stalls := m.(*codec.Progress); stalls {
+			close(stalled)
+			<-resume
+		}
+		return nil
+	}
+	b := start(t, 2, nil, a)
+	bonded(t, a, b)
+	b.group.SendRaft(a.id(), 1, 2, &codec.Progress{}, false)
+	<-stalled
+	require.Eventually(t, func() bool { // the stream stands still, so only a new one brings the vote
+		b.group.DropAppends()
+		b.group.SendRaft(a.id(), 1, 2, vote, false)
+		b.group.SendRaft(a.id(), 1, 2, &codec.RaftBatch{Messages: [][]byte{large}}, false)
+		return see(a.recorder, func() bool { return len(a.raft) > 1 })
+	}, patience, 10*tick)
 }
 
 // Every queued message arrives, in order, while there is a bond.

@@ -23,7 +23,7 @@ type Network interface {
 	// SendRaft queues m for the Raft stream to a peer and its raft id. It never blocks.
 	// It returns false if m was dropped.
 	SendRaft(to codec.PeerID, from, id codec.RaftID, m codec.Message, droppable bool) bool
-	// DropAppends drops the large messages that SendRaft has queued.
+	// DropAppends drops the large messages that SendRaft has not sent yet.
 	DropAppends()
 	// Know sets the members. The network keeps dialling them.
 	Know(members []codec.Member)
