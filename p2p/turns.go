@@ -14,6 +14,7 @@ import (
 
 const (
 	shareTime   = 20 * time.Millisecond
+	stallTime   = 20 * time.Second
 	minShare    = 8 << 10 // bytes
 	yamuxHeader = 12      // bytes of a frame before its data
 )
@@ -58,6 +59,15 @@ func (t *turns) Write(frame []byte) (int, error) {
 		t.wake()
 	}
 	return n, err
+}
+
+// SetWriteDeadline gives each frame longer than yamux would, which closes the connection after 5 to 10 s. A slow link that
+// loses packets may stand still for that long.
+func (t *turns) SetWriteDeadline(at time.Time) error {
+	if !at.IsZero() {
+		at = at.Add(stallTime)
+	}
+	return t.Conn.SetWriteDeadline(at)
 }
 
 func (t *turns) Close() error {

@@ -65,6 +65,24 @@ func TestSmallWritesOvertake(t *testing.T) {
 	})
 }
 
+// A link that stands still for longer than yamux's own timeout ends no connection.
+func TestConnectionOutlastsAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		here, there := net.Pipe()
+		near, err := newMuxer().Transport.NewConn(&turns{Conn: here}, false, nil)
+		require.NoError(t, err)
+		defer near.Close() //nolint:errcheck // the test has ended
+		_, err = near.OpenStream(t.Context())
+		require.NoError(t, err)
+		time.Sleep(stallTime) // in a bubble
+		far, err := newMuxer().Transport.NewConn(there, true, nil)
+		require.NoError(t, err)
+		defer far.Close() //nolint:errcheck // the same
+		_, err = far.AcceptStream()
+		require.NoError(t, err)
+	})
+}
+
 // A write that waits for its turn ends at its deadline, and with its stream. A stream whose reader pauses holds no other one up.
 func TestWaitingWriteEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
