@@ -137,7 +137,7 @@ func (h *Handler) Serve(from codec.PeerID, c Conn) bool {
 
 // RaftReceived handles a frame of a peer's Raft stream, and returns the answers. It
 // waits while too many frames wait for the Raft actor. A peer that does not vote may have
-// only one frame there, so that it cannot delay the voters.
+// only one frame of each stream there, so that it cannot delay the voters.
 func (h *Handler) RaftReceived(from codec.PeerID, open codec.RaftOpen, m codec.Message) []codec.Message {
 	select {
 	case h.frames <- struct{}{}:

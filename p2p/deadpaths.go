@@ -28,7 +28,8 @@ func (ps *paths) closeDead(p peer.ID, conns []network.Conn) {
 	n := ps.net
 	trips := int(4 * n.liveness.roundTrip(p) / checkEvery)
 	awaited := n.liveness.awaited(p)
-	compares := len(conns) > 1 && (awaited || !ps.rest(conns))
+	watched := awaited || !ps.rest(conns)
+	compares := len(conns) > 1 && watched
 	pinged := compares || awaited
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -40,7 +41,9 @@ func (ps *paths) closeDead(p peer.ID, conns []network.Conn) {
 		} else if pinged {
 			x.missed++
 		}
-		x.look(func() netip.Addr { return sourceTo(c) })
+		if watched || x.heard { // the silence of a connection that rests means nothing
+			x.look(func() netip.Addr { return sourceTo(c) })
+		}
 		if x.missed <= 1+trips {
 			answering = append(answering, c)
 		}

@@ -39,6 +39,9 @@ func (g *Group) SendRaft(to codec.PeerID, from, id codec.RaftID, m codec.Message
 		g.wg.Go((&sender{group: g, bond: l.bond, proto: proto, queue: q}).run)
 	}
 	g.mu.Unlock()
+	if _, beats := m.(*codec.RaftBatch); beats && droppable {
+		g.net.liveness.beats(p)
+	}
 	return q.push(newOutgoing(from, id, m, droppable))
 }
 
@@ -202,7 +205,7 @@ func serveRaft(s *stream, open codec.RaftOpen) network.StreamErrorCode {
 			m = &codec.RaftBatch{}
 			err = s.group.net.compressor.decompress(compressed, m)
 		}
-		if _, ok := m.(*codec.RaftBatch); ok && s.Protocol() == protoHeartbeat {
+		if _, ok := m.(*codec.RaftBatch); ok && (s.Protocol() == protoHeartbeat || s.bond.version < codec.LinkVersion) {
 			s.group.net.liveness.beats(s.bond.peer)
 		}
 		if err != nil {

@@ -68,17 +68,20 @@ func (ps *paths) rest(conns []network.Conn) bool {
 	})
 }
 
-// beats records a heartbeat of a peer, or its answer to one.
+// beats records a heartbeat from or to a connected peer, or the answer to one.
 func (l *liveness) beats(p peer.ID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.of(p).beatAt = time.Now()
+	if v := l.peers[p]; v != nil {
+		v.beatAt = time.Now()
+	}
 }
 
 func (l *liveness) beatsLately(p peer.ID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return time.Since(l.of(p).beatAt) < watchedFor
+	v := l.peers[p]
+	return v != nil && time.Since(v.beatAt) < watchedFor
 }
 
 // rests reports whether the network has an observer, and no node needs a repeated announcement of this one. A node never

@@ -21,8 +21,8 @@ type told struct {
 	at      time.Time
 }
 
-// next reports whether a report to a peer is due, and whether it is one without news. A node without a leader does not
-// rest: the answer to a report may tell it that it was removed.
+// next decides whether a report to a peer is due, and whether it is one without news. It records one that is due.
+// A node without a leader does not rest: the answer to a report may tell it that it was removed.
 func (r resting) next(peer codec.PeerID, report codec.Progress, leader codec.PeerID, now time.Time) (due, rests bool) {
 	t := r[peer]
 	switch {
