@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
+	msmux "github.com/multiformats/go-multistream"
 
 	"github.com/logmesh/logmesh/codec"
 )
@@ -56,7 +57,8 @@ func (g *Group) tryBond(ctx context.Context, p peer.ID, key *derivedKey) error {
 		if err == nil || isRefusal(err) {
 			return err
 		}
-		if n.identified(ctx, p); n.speaks(p, protoQuickBond) || !n.connected(p) {
+		lacks := errors.Is(err, msmux.ErrNotSupported[protocol.ID]{})
+		if n.identified(ctx, p); n.speaks(p, protoQuickBond) && !lacks || !n.connected(p) {
 			return err
 		}
 	}
