@@ -213,7 +213,7 @@ func (r *raftActor) tick(count int) {
 	r.duplicate.tick(now, r.isCounted())
 	r.core.Suspend(r.duplicate.suspends())
 	r.core.Replaced(r.Network.Replaced())
-	r.core.RoundTrips(r.Network.RoundTrip)
+	r.core.RoundTrips(func(p codec.PeerID) time.Duration { recent, _ := r.Network.Distance(p); return recent })
 	for range count {
 		r.core.Tick()
 	}
