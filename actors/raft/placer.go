@@ -49,7 +49,7 @@ func (p *placer) tick() {
 	if len(successors) == 0 || !p.core.TakesCommands() {
 		return
 	}
-	if p.core.HandOver(func(m codec.Member) bool { return slices.Contains(successors, m.Peer) }) != nil {
+	if p.core.HandOver(func(m codec.Member) bool { return slices.Contains(successors, m.Peer) && !p.core.Congested(m.RaftID) }) != nil {
 		return // none is up to date at present
 	}
 	if to, ok := config.Member(p.core.Transferee()); ok {

@@ -106,6 +106,12 @@ func (c *Core) watchTransfer(m codec.Member) {
 	}
 }
 
+// Congested reports whether a large append to a member is on a full link. A transfer of leadership to that member would time out.
+func (c *Core) Congested(id codec.RaftID) bool {
+	p := c.peers[id]
+	return p != nil && p.match < p.transfer.large && c.now < c.timer.fullUntil
+}
+
 // limitProbe records an append, and takes the entries out of a large probe. The library repeats a probe at each answer to a heartbeat,
 // which on a slow link is much more often than the probe can leave. The entries follow when the member has accepted it.
 func (c *Core) limitProbe(m *raftpb.Message) {

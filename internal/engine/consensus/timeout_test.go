@@ -128,12 +128,13 @@ func TestArrivingOfOthers(t *testing.T) {
 func TestLeaderOfFullLink(t *testing.T) {
 	for _, slow := range []bool{true, false} {
 		n := trio(t)
-		leader, _, _ := followers(n)
+		leader, a, _ := followers(n)
 		for range 10 {
 			require.NoError(t, leader.core.Propose([][]byte{make([]byte, 100_000)}))
 			n.tickOnce()
 			n.deliverOnly(func(e envelope) bool { return e.Heartbeat || !slow })
 		}
+		require.Equal(t, slow, leader.core.Congested(a.id))
 		for range 30 {
 			leader.core.Tick()
 			n.pump(leader)
