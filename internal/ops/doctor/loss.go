@@ -8,8 +8,8 @@ import (
 	"github.com/logmesh/logmesh/codec"
 )
 
-// farTrip is the round trip from which on a lost packet in a hundred leaves cubic less than 10 Mbit/s (Mathis and others, 1997).
-const farTrip = 15 * time.Millisecond
+// lossyTrip is the round trip from which one lost packet in a hundred leaves cubic less than 10 Mbit/s (Mathis and others, 1997).
+const lossyTrip = 15 * time.Millisecond
 
 // packetLoss checks whether lost packets would slow down what this node sends. It warns only if a member is far.
 func (s *Subject) packetLoss(f *findings, peers []logmesh.PeerStatus) {
@@ -17,7 +17,7 @@ func (s *Subject) packetLoss(f *findings, peers []logmesh.PeerStatus) {
 	var overTCP, overQUIC []codec.PeerID
 	for _, p := range peers {
 		switch {
-		case !p.Bonded || p.RTT < farTrip:
+		case !p.Bonded || p.RTT < lossyTrip:
 		case p.Transport != "quic-v1":
 			overTCP = append(overTCP, p.Peer)
 		case !p.Punched: // a punch has no other way
@@ -34,7 +34,7 @@ func (s *Subject) packetLoss(f *findings, peers []logmesh.PeerStatus) {
 	switch name, err := s.Probes.BBR(); {
 	case errors.Is(err, errors.ErrUnsupported):
 	case err == nil:
-		f.ok(check, "TCP uses %s", name)
+		f.ok(check, "far TCP connections of this user get %s", name)
 	case len(overTCP) == 0:
 		f.ok(check, "TCP uses %s: %v; that matters only with far members", name, err)
 	default:

@@ -19,11 +19,11 @@ func TestPacketLoss(t *testing.T) {
 		punched   bool
 		want      string
 	}{
-		{"bbr", nil, time.Second, "tcp", false, "^ok TCP uses bbr\n$"},
+		{"bbr", nil, time.Second, "tcp", false, "^ok far TCP connections of this user get bbr\n$"},
 		{"cubic", refused, time.Millisecond, "tcp", false, "^ok TCP uses cubic: the kernel does not allow this user BBR; .*\n$"},
 		{"cubic", refused, time.Second, "tcp", false, "^warning TCP uses cubic: .* BBR; .*aaaaaa.*tcp_allowed_congestion_control.*\n$"},
-		{"bbr", nil, time.Second, "quic-v1", false, "^warning .*QUIC.*aaaaaa.*listen on TCP.*\nok TCP uses bbr\n$"},
-		{"bbr", nil, time.Second, "quic-v1", true, "^ok TCP uses bbr\n$"},
+		{"bbr", nil, time.Second, "quic-v1", false, "^warning .*QUIC.*aaaaaa.*listen on TCP.*\nok far TCP connections of this user get bbr\n$"},
+		{"bbr", nil, time.Second, "quic-v1", true, "^ok far TCP connections of this user get bbr\n$"},
 		{"", errors.ErrUnsupported, time.Second, "tcp", false, "^$"},
 	} {
 		s, n := healthy(t)
