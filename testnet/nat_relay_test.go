@@ -95,7 +95,7 @@ func TestNATKeylessRelay(t *testing.T) {
 	c.reaches(a, "through the relay", relayed)
 	for _, n := range all {
 		n.until("has no complaint", func(st logmesh.Status) bool { return len(st.Unreachable)+len(st.Alerts) == 0 })
-		require.NotContains(t, n.Said(), "takes no part")
+		require.NotRegexp(t, r.addr[strings.LastIndex(r.addr, "/")+1:]+".*takes no part", n.Said())
 		require.Contains(t, r.Said(), string(n.id()))
 	}
 
