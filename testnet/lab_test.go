@@ -18,7 +18,7 @@ import (
 	"github.com/logmesh/logmesh/testnet/network"
 )
 
-var bars = flag.Bool("bars", false, "fail if a time or a rate behind NAT misses its bar; for an idle machine, with one test at a time")
+var bars = flag.Bool("bars", false, "fail if a time or a rate behind NAT or on a slow link misses its bar; for an idle machine, with one test at a time")
 
 // Flags of nodes that listen beyond loopback.
 var (

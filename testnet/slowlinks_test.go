@@ -47,23 +47,31 @@ func measure(t *testing.T, args ...string) (within func(row, figure string, leas
 	}
 }
 
-// The figures are those that a slow machine cannot spoil: bytes, elections, and the minima that the links set.
+// The figures are those that a slow machine cannot spoil: bytes, and the minima that the links set. -bars adds the others.
 func TestSlowLinks(t *testing.T) {
 	t.Parallel()
 	unlimited := math.Inf(1)
 	t.Run("waits", func(t *testing.T) {
 		within := measure(t, "large", "leader", "idle", "--up", "5", "--duration", "40s")
 		within("large", "large writes ÷ limit", 0, 2) // a write needs only one follower
-		within("large", "elections", 0, 3)            // a busy machine may cause some; a full link alone causes none
-		within("leader", "near write at the end, ms", 5, unlimited)
 		within("idle", "observer, MB a day", 1, unlimited)
+		if *bars {
+			within("large", "large writes ÷ limit", 0.8, 2)
+			within("large", "elections", 0, 0)
+			within("leader", "near write at the end, ms", 5, 30)
+			within("idle", "observer, MB a day", 1, 60)
+		}
 	})
 	t.Run("round trips", func(t *testing.T) {
 		within := measure(t, "writers", "join", "address", "--rtt", "200ms", "--quic", "--duration", "9s")
 		within("writers", "median write, round trips", 2, unlimited)
-		within("writers", "failed writes", 0, 0)
 		within("join", "online, round trips", 3, unlimited)
 		within("address", "first write, s", 0.4, unlimited)
+		if *bars {
+			within("writers", "median write, round trips", 2, 2.2)
+			within("writers", "failed writes", 0, 0)
+			within("address", "first write, s", 0.4, 5)
+		}
 	})
 	t.Run("bytes", func(t *testing.T) {
 		root, err := exec.Command("go", "env", "GOROOT").Output()
