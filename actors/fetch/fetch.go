@@ -18,7 +18,6 @@ import (
 	"github.com/logmesh/logmesh/actors/internal/stream"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/catchup"
-	"github.com/logmesh/logmesh/internal/engine/diff"
 	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
@@ -91,7 +90,7 @@ type fetcher struct {
 	waiting     []codec.Fetch   // Fetches that wait for the end of the lease
 	compression compression
 	compressor  stream.Compressor
-	builder     *diff.Builder // of the open lease; nil: it allows no outlines
+	builder     builder // of the open lease
 }
 
 func (f *fetcher) Receive(m any) {
@@ -109,6 +108,7 @@ func (f *fetcher) Receive(m any) {
 			if m.Reopen = f.Network.Version(f.cfg.Peer) >= codec.LinkVersion; m.Reopen {
 				f.reopenSeq = m.Seq
 			}
+			f.builder.asked(m.Ranges)
 			m.Zstd = f.asks()
 			f.write(&m)
 		}
@@ -147,7 +147,8 @@ func (f *fetcher) begin(m codec.Fetch) {
 		f.conn = nil
 		f.gen++
 	}
-	f.lease, f.reopenSeq, f.builder = m.Lease, 0, newBuilder(m)
+	f.lease, f.reopenSeq, f.builder = m.Lease, 0, builder{allowed: m.Outlines}
+	f.builder.asked(m.Ranges)
 	m.Zstd = f.asks()
 	f.write(&m)
 }
@@ -250,7 +251,7 @@ func (f *fetcher) block(b codec.Blocks, compressed int, done func()) {
 	if !f.cfg.Uncompressed {
 		f.compression.arrived(f.Sched.Now(), len(b.Data), func() float64 { return f.compressor.Ratio(b.Data) })
 	}
-	p := f.page(b)
+	p := f.builder.Page(b.Number, b.Data)
 	if p.Reused > 0 {
 		compressed = 0 // the size of a patch says nothing of the page
 	}
@@ -262,7 +263,7 @@ func (f *fetcher) block(b codec.Blocks, compressed int, done func()) {
 
 // end closes the lease and starts the next one.
 func (f *fetcher) end() {
-	f.lease, f.builder = 0, nil
+	f.lease, f.builder = 0, builder{}
 	f.compression.idles()
 	if len(f.waiting) > 0 {
 		next := f.waiting[0]
@@ -328,6 +329,6 @@ func (f *fetcher) lost(err error) {
 	for _, lease := range leases {
 		f.cfg.Coordinator.Send(StreamReset{catchup.StreamReset{Peer: f.cfg.Peer, Lease: lease}, err})
 	}
-	f.unsent, f.lease, f.waiting, f.builder = nil, 0, nil, nil
+	f.unsent, f.lease, f.waiting, f.builder = nil, 0, nil, builder{}
 	f.compression.idles()
 }

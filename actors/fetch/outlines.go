@@ -9,32 +9,32 @@ import (
 
 var errOutline = errors.New("the peer sent an outline that was not asked for")
 
-// newBuilder returns the builder for a lease, or nil if the lease allows no outlines.
-func newBuilder(m codec.Fetch) *diff.Builder {
-	if !m.Outlines {
-		return nil
+// builder builds the pages of one lease. It takes one outline for each page that was asked for. So the plan's window bounds
+// the old rows that peers can make this node read and hold.
+type builder struct {
+	diff.Builder
+	allowed bool   // the lease allows outlines
+	left    uint64 // outlines that may still come
+}
+
+// asked counts the pages of a Fetch or Extend.
+func (b *builder) asked(ranges []codec.WantRange) {
+	for _, r := range ranges {
+		b.left += r.To - r.From
 	}
-	return new(diff.Builder)
 }
 
 // outline answers an outline of the open lease. It waits for the disk, which has the old rows.
 func (f *fetcher) outline(o *codec.Outline) {
-	if f.builder == nil {
+	if !f.builder.allowed || f.builder.left == 0 {
 		f.lost(errOutline)
 		return
 	}
+	f.builder.left--
 	want, err := f.builder.Outline(o, f.cfg.OldRows.Scan)
 	if err != nil {
 		f.lost(err)
 		return
 	}
 	f.write(want)
-}
-
-// page returns the block or page for which a peer has sent uncompressed data.
-func (f *fetcher) page(b codec.Blocks) diff.Page {
-	if f.builder == nil {
-		return diff.Page{Data: b.Data}
-	}
-	return f.builder.Page(b.Number, b.Data)
 }
