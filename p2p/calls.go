@@ -99,13 +99,18 @@ func (g *Group) ask(ctx context.Context, b *bond, m codec.Message) (*stream, err
 		}
 		q = &codec.Propose{Commands: q.Commands}
 	}
-	select { // proposals that shared the link would all arrive late
-	case b.proposing <- struct{}{}:
-		defer func() { <-b.proposing }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	await, leave := b.proposals.enter(ctx)
+	defer leave()
+	if err := await(0); err != nil {
+		return nil, err
 	}
-	return g.openStream(ctx, b, protoCall, g.newOpen(), q)
+	raw, err := g.openOn(ctx, b.peer, protoCall)
+	if err != nil {
+		return nil, err
+	}
+	s := newStream(raw, g, b)
+	s.awaitTurn = await
+	return s.begin(ctx, g.newOpen(), q)
 }
 
 // Alive reports whether a peer is bonded and not silent.

@@ -64,7 +64,7 @@ type bond struct {
 	ctx      context.Context // ends with the bond
 	cancel   context.CancelFunc
 
-	proposing chan struct{} // holds a token while a proposal is written
+	proposals proposalQueue
 
 	slowAt atomic.Pointer[time.Time] // of the last write that showed a slow link
 }
@@ -171,7 +171,7 @@ func (g *Group) establish(p peer.ID, nonce codec.Hash, proof codec.Proof, key co
 		g.endLocked(l)
 	}
 	b := &bond{
-		proposing: make(chan struct{}, 1),
+		proposals: newProposalQueue(),
 		peer:      p, name: l.name, theirs: theirs, version: min(proof.Version, g.speaks.newest),
 		log: log, notified: make(chan struct{}),
 	}

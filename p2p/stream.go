@@ -45,8 +45,9 @@ type stream struct {
 	bond   *bond
 	unbind func() bool // the end of the bond no longer resets the stream
 
-	superseded <-chan struct{} // see paths.superseded
-	arriving   func()          // is called while the bytes of a frame arrive slowly; may be nil
+	superseded <-chan struct{}     // see paths.superseded
+	arriving   func()              // is called while the bytes of a frame arrive slowly; may be nil
+	awaitTurn  func(end int) error // is called before frames are written up to a byte; may be nil
 }
 
 func newStream(s network.Stream, g *Group, b *bond) *stream {
@@ -124,7 +125,13 @@ func (s *stream) send(all ...codec.Message) (err error) {
 
 func (s *stream) writeFrames(frames []byte) error {
 	defer s.SetWriteDeadline(time.Time{}) //nolint:errcheck // it fails only on a closed stream
+	end := 0
 	for step := range slices.Chunk(frames, writeStep) {
+		if end += len(step); s.awaitTurn != nil {
+			if err := s.awaitTurn(end); err != nil {
+				return err
+			}
+		}
 		_ = s.SetWriteDeadline(time.Now().Add(s.group.net.wait.write))
 		if _, err := s.Write(step); err != nil {
 			return err
@@ -223,7 +230,11 @@ func (g *Group) openStream(ctx context.Context, b *bond, proto protocol.ID, firs
 	if err != nil {
 		return nil, err
 	}
-	s := newStream(raw, g, b)
+	return newStream(raw, g, b).begin(ctx, first...)
+}
+
+// begin writes the first frames of a new stream, and returns it. It resets the stream if that fails, or if ctx ends first.
+func (s *stream) begin(ctx context.Context, first ...codec.Message) (*stream, error) {
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
 	if err := s.send(first...); err != nil {
 		_ = s.ResetWithError(codeProtocol)
