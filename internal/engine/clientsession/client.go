@@ -75,10 +75,9 @@ type Client struct {
 	low     uint64                 // the lowest number without an answer
 	queue   []*Call                // commands without a number
 	pending map[uint64]*Call
-	size    int    // bytes of the pending commands
-	epoch   uint64 // number of leader changes so far
-	full    error  // the leader's last answer about its disk; nil: it takes commands
-	single  bool   // disks are full, so the leader takes or refuses one command at a time
+	size    int   // bytes of the pending commands
+	full    error // the leader's last answer about its disk; nil: it takes commands
+	single  bool  // disks are full, so the leader takes or refuses one command at a time
 	flights flights
 	probe   *Call // nil: none is pending
 	counts  Counts
@@ -200,7 +199,7 @@ func (c *Client) expired() {
 func (c *Client) LeaderChanged() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.epoch++
+	c.flights.drop(0, len(c.flights.chain))
 	for _, call := range c.pending {
 		call.proposed = time.Time{}
 	}

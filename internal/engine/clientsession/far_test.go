@@ -243,3 +243,27 @@ func TestSequencer(t *testing.T) {
 		expect("2 is refused", "3 passes")
 	})
 }
+
+// The new leader never gets the proposal that the old one has accepted. No later proposal waits for it there.
+func TestLeaderChangesBehindAProposal(t *testing.T) {
+	for _, overlap := range []int{1, MaxOverlap} { // with the new leader
+		synctest.Test(t, func(t *testing.T) {
+			k := newFarLink(t, MaxOverlap)
+			k.with(func(l *fakeLeader) { l.hold = true })
+			calls := k.beginSpread(t, 1, 0, trip*3/4) // its answer is on the way
+			k.with(func(l *fakeLeader) { l.lose(); l.hold = false })
+			k.order.mu.Lock()
+			clear(k.order.chains)
+			k.order.mu.Unlock()
+			k.client.mu.Lock()
+			k.client.flights.pace.Limit = func() int { return overlap }
+			k.client.mu.Unlock()
+			calls = append(calls, k.beginSpread(t, 1, 0, time.Millisecond)...) // the client does not know yet
+			began := time.Now()
+			k.client.LeaderChanged()
+			requireInOrder(t, calls)
+			require.LessOrEqual(t, time.Since(began), trip/2+maxGap)
+			time.Sleep(trip) // in a bubble
+		})
+	}
+}

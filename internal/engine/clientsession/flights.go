@@ -19,7 +19,6 @@ type proposal struct {
 	codec.Propose
 	calls []*Call // one for each command; nil: it opens the client's session
 	size  int     // bytes of the commands
-	epoch uint64  // Client.epoch when it was made
 
 	began  time.Time
 	queued int // bytes in flight when it began, with its own
@@ -38,7 +37,7 @@ func (p *proposal) add(call *Call, data []byte) bool {
 // flights has the proposals without an answer. Each names the one before it, so that the leader's Sequencer keeps their order.
 type flights struct {
 	pace   Pace
-	chain  []*proposal // in order; without those behind a proposal that failed
+	chain  []*proposal // in order; without those to an earlier leader, and those behind a proposal that failed
 	number uint64      // of the last proposal
 	size   int         // bytes of all proposals
 	window int         // no proposal begins while size is above it
@@ -48,7 +47,10 @@ type flights struct {
 // wait returns the time until the next proposal may begin. It returns false if an answer has to come first, which it always
 // has to if alone is set.
 func (f *flights) wait(now time.Time, alone bool) (time.Duration, bool) {
-	if len(f.chain) > 0 && (alone || f.size >= max(f.window, minFlightBytes)) {
+	if len(f.chain) == 0 { // the leader may hold dropped proposals until the next one arrives
+		return f.resume.Sub(now), true
+	}
+	if alone || f.size >= max(f.window, minFlightBytes) {
 		return 0, false
 	}
 	wait, ok := f.pace.Wait(now)
@@ -77,7 +79,7 @@ func (f *flights) begin(p *proposal, now time.Time) {
 }
 
 // end records the answer to a proposal. If the leader did not accept all of it, the commands of the later proposals are
-// due again too. end returns false for such a later proposal.
+// due again too. end returns false for a proposal that was dropped.
 func (f *flights) end(p *proposal, accepted bool, now time.Time) (current bool) {
 	took := now.Sub(p.began)
 	f.pace.End(took, accepted)
@@ -96,6 +98,12 @@ func (f *flights) end(p *proposal, accepted bool, now time.Time) (current bool) 
 		to = from + 1
 		f.window = int(min(float64(p.queued)*flightTime.Seconds()/max(took, minGap).Seconds(), sessionBytes))
 	}
+	f.drop(from, to)
+	return true
+}
+
+// drop removes proposals from the chain. Their commands may be proposed again.
+func (f *flights) drop(from, to int) {
 	for _, ended := range f.chain[from:to] {
 		for _, call := range ended.calls {
 			if call != nil {
@@ -104,5 +112,4 @@ func (f *flights) end(p *proposal, accepted bool, now time.Time) (current bool) 
 		}
 	}
 	f.chain = slices.Delete(f.chain, from, to)
-	return true
 }

@@ -66,7 +66,7 @@ func (c *Client) turn() {
 // batch collects the commands to propose now: those that were not accepted yet or wait too
 // long for an answer. Without a session, it only opens one.
 func (c *Client) batch(now time.Time) *proposal {
-	p := &proposal{epoch: c.epoch}
+	p := &proposal{}
 	switch {
 	case c.closed:
 		return p
@@ -177,7 +177,7 @@ func (c *Client) proposed(p *proposal, answer codec.Answer, err error) {
 			})
 			continue
 		}
-		if i < accepted && p.epoch == c.epoch { // otherwise it may be lost with its leader
+		if i < accepted {
 			call.proposed = now
 		}
 		if c.full != nil {
@@ -190,7 +190,7 @@ func (c *Client) proposed(p *proposal, answer codec.Answer, err error) {
 			c.end(call, state.Outcome{Err: refused, Maybe: call.uncertain()})
 		}
 	}
-	if accepted == 0 || p.epoch != c.epoch {
+	if accepted == 0 {
 		c.openAt = time.Time{}
 	}
 	examined := accepted > 0 || c.full != nil && p.calls[0] != nil // the leader has decided on the first command
