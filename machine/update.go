@@ -18,7 +18,8 @@ type update struct {
 	asked   int  // how many of them asked for a reservation
 	current bool // the next run sees all writes that were acknowledged before the Update began
 	reserve state.Reserve
-	id      uint64 // of the goroutine; 0: not known
+	trip    time.Duration // that its last request took
+	id      uint64        // of the goroutine; 0: not known
 
 	// For writes inside the function; see nest.
 	around *nest        // nil: the Update is not nested
@@ -34,9 +35,12 @@ const (
 	reserveAfterTime = 100 * time.Millisecond
 	// maxAsked is the number of further conflicts after which the leader may be of an earlier version.
 	maxAsked = 4
-	// roundTrip is the longest time that messages and syncs are expected to take between two runs of an Update.
-	roundTrip = 500 * time.Millisecond
+	// leastGap is the least result of update.gap.
+	leastGap = 500 * time.Millisecond
 )
+
+// gap returns the longest time that messages and syncs are expected to take between two runs.
+func (u *update) gap() time.Duration { return max(leastGap, 2*u.trip) }
 
 func (h *host) Update(ctx context.Context, f func(*Tx) error) error {
 	u := &update{host: h, began: h.Now(), around: nested(), begun: nests.begun.Load()}
@@ -98,10 +102,12 @@ func (u *update) commit(ctx context.Context, tx *state.Tx, version uint64, took 
 		if u.reserve.ID == 0 {
 			u.reserve.ID = u.host.reserves.Add(1)
 		}
-		u.reserve.For = 2*took + roundTrip
+		u.reserve.For = 2*took + u.gap()
 		tx.Reserve = u.reserve
 	}
+	sent := u.host.Now()
 	o, err := u.host.Execute(ctx, tx.Request(version))
+	u.trip = u.host.Now().Sub(sent)
 	if err != nil {
 		return false, u.explain(ctx, err)
 	}
@@ -138,10 +144,10 @@ func (u *update) release(ctx context.Context) {
 	if u.reserve.ID == 0 {
 		return
 	}
-	request := (&state.Request{Reserve: u.reserve}).Append(nil)
+	request, timeout := (&state.Request{Reserve: u.reserve}).Append(nil), u.gap()
 	u.reserve.ID = 0
 	go func() {
-		ctx, cancel := context.WithTimeout(state.WithAcquisition(context.WithoutCancel(ctx), nil), roundTrip) // this request takes no lock or job
+		ctx, cancel := context.WithTimeout(state.WithAcquisition(context.WithoutCancel(ctx), nil), timeout) // this request takes no lock or job
 		defer cancel()
 		_, _ = u.host.Execute(ctx, request) // otherwise the reservation ends by itself
 	}()

@@ -163,6 +163,27 @@ func TestSlowUpdateWithoutWrites(t *testing.T) {
 	})
 }
 
+// far is a group whose leader is 400 ms away.
+type far struct{ state.Backend }
+
+func (f far) Execute(ctx context.Context, request []byte) (state.Outcome, error) {
+	time.Sleep(400 * time.Millisecond)       // in a bubble
+	defer time.Sleep(400 * time.Millisecond) // in a bubble
+	return f.Backend.Execute(ctx, request)
+}
+
+// The reservation of an Update at a far node lasts until the Update comes again.
+func TestFarUpdate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, runs := openShop(t), 0
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		require.NoError(t, machine.NewHost(far{s.Host.(state.Backend)}).Update(ctx, func(tx *machine.Tx) error { runs++; s.total(tx, 0, 0); return nil }))
+		require.Equal(t, 4, runs)
+		s.requireSales(t)
+	})
+}
+
 // busy is a group in which every Update conflicts. The leader does not know reservations.
 type busy struct {
 	state    *state.State
