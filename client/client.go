@@ -10,6 +10,7 @@
 //
 // A client uses one node at a time. If that node fails, the client repeats the request at the next one. Each write has a
 // request id, so the group applies it once. The repeats end with the context, or after 30 seconds if it has no deadline.
+// A large write has a second more for each 8 KiB, up to 128 seconds.
 //
 // Values can have the Go types of the group's program. Fields that the client's types lack are ignored.
 package client
@@ -38,6 +39,7 @@ type Config struct {
 	// or read, but may lack recent writes of others. Default: reads are linearizable.
 	Local bool
 	// Failover is the time after which the client gives up a silent node. It doubles if no node answers in it. Default: 3 s.
+	// A node is not silent while a request or its answer makes progress, or while it has a leader and a large write has time left.
 	Failover time.Duration
 	// TLS is for addresses with https. Default: the system's certificates.
 	TLS *tls.Config
@@ -58,6 +60,9 @@ type node struct {
 	transport.Address
 	transport *http.Transport // has no connections: each pool is a copy
 	pool      atomic.Pointer[http.Client]
+
+	asking chan struct{} // holds a token while the node is asked for its leader; it guards ledAt
+	ledAt  time.Time     // when the node last said that it has a leader
 }
 
 // replacePool lets later requests use new connections, unless old is replaced already. HTTP/2 would send them on the
@@ -100,7 +105,7 @@ func New(cfg Config) (*Client, error) {
 		if cfg.CAFile != "" {
 			addr = addr.WithTLS()
 		}
-		n := &node{Address: addr, transport: &http.Transport{
+		n := &node{Address: addr, asking: make(chan struct{}, 1), transport: &http.Transport{
 			DialContext: addr.Dial, TLSClientConfig: cfg.TLS.Clone(), MaxIdleConnsPerHost: maxIdle, ForceAttemptHTTP2: true,
 			HTTP2: &http.HTTP2Config{WriteByteTimeout: transport.AliveEvery + cfg.Failover}, // a write that hangs blocks all streams
 		}}

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -43,6 +44,8 @@ type group struct {
 	accepted chan net.Conn
 	ca       string // file; empty: no TLS
 
+	leaderless atomic.Bool // the status names no leader
+
 	mu      sync.Mutex
 	faults  [3]fault
 	queries []string
@@ -58,6 +61,9 @@ func runWith(t *testing.T, cert *tls.Certificate, f func(t *testing.T, g *group,
 	synctest.Test(t, func(t *testing.T) {
 		g := &group{Host: machinetest.New(shop), t: t, accepted: make(chan net.Conn)}
 		node := api.NewServer(api.Node{Tables: g.Host, Token: token, Status: func() logmesh.Status {
+			if g.leaderless.Load() {
+				return logmesh.Status{Phase: logmesh.PhaseOnline}
+			}
 			return logmesh.Status{Phase: logmesh.PhaseOnline, Leader: "a"}
 		}}, "")
 		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

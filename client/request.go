@@ -44,8 +44,8 @@ func (c *Client) read(ctx context.Context, path string, query url.Values, out an
 		query.Set("read", "local")
 		query.Set("min_index", strconv.FormatUint(c.index.Load(), 10))
 	}
-	return c.failover(ctx, func(ctx context.Context, n *node) error {
-		return c.exchange(ctx, n, request{path: path, query: query}, out)
+	return c.failover(ctx, 0, func(ctx context.Context, a *attempt) error {
+		return c.exchange(ctx, a, request{path: path, query: query}, out)
 	})
 }
 
@@ -54,8 +54,8 @@ func (c *Client) write(ctx context.Context, path string, body []byte, out any) e
 	r := request{path, url.Values{}, http.Header{"Content-Type": {"application/json"}, "Idempotency-Key": {rand.Text()}}, body}
 	var unanswered atomic.Int64 // copies of the request that may take effect; package http repeats some by itself
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { unanswered.Add(1) }})
-	err := c.failover(ctx, func(ctx context.Context, n *node) error {
-		err := c.exchange(ctx, n, r, out)
+	err := c.failover(ctx, transport.ExtraTime(int64(len(body))), func(ctx context.Context, a *attempt) error {
+		err := c.exchange(ctx, a, r, out)
 		if code := codeOf(err); code != "" && code != "internal" && code != "outcome_unknown" {
 			unanswered.Add(-1)
 		}
@@ -81,10 +81,10 @@ var (
 	refusalCodes = []Code{"unauthorized", "denied", "forbidden", "not_found", "type_unknown"}
 )
 
-// failover calls attempt for one node after the other, until one answers, all refuse, or the time is up. If most nodes
-// refuse, the others have only some rounds to answer.
-func (c *Client) failover(ctx context.Context, attempt func(context.Context, *node) error) error {
-	timeout := defaultTimeout
+// failover calls do for one node after the other, until one answers, all refuse, or the time is up. If most nodes
+// refuse, the others have only some rounds to answer. extra is the time that a large write may take in addition.
+func (c *Client) failover(ctx context.Context, extra time.Duration, do func(context.Context, *attempt) error) error {
+	timeout := defaultTimeout + extra
 	if _, ok := ctx.Deadline(); ok {
 		timeout = maxTimeout
 	}
@@ -97,7 +97,7 @@ func (c *Client) failover(ctx context.Context, attempt func(context.Context, *no
 		var refusals []error
 		for i := 0; i < len(c.nodes) && ctx.Err() == nil; i++ {
 			at := (first + i) % len(c.nodes)
-			err := c.nodes[at].try(ctx, wait, attempt)
+			err := c.try(ctx, &attempt{node: c.nodes[at], silence: wait, extra: extra}, do)
 			switch code := codeOf(err); {
 			case err == nil || slices.Contains(finalCodes, code):
 				c.current.Store(int64(at))
@@ -123,18 +123,6 @@ func (c *Client) failover(ctx context.Context, attempt func(context.Context, *no
 	return fmt.Errorf("%w: %w%s", ErrUnavailable, ctx.Err(), strings.Join(failures, ""))
 }
 
-// try calls attempt with a time limit.
-func (n *node) try(ctx context.Context, limit time.Duration, attempt func(context.Context, *node) error) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	pool := n.pool.Load()
-	err := attempt(ctx, n)
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		n.replacePool(pool)
-	}
-	return err
-}
-
 // explain adds the hint of a node's error to its text.
 func explain(err error) error {
 	if e, ok := errors.AsType[*Error](err); ok && e.Hint != "" {
@@ -151,15 +139,15 @@ func sleep(ctx context.Context, d time.Duration) {
 }
 
 // exchange sends a request to one node, and decodes the answer into out. ctx has a deadline.
-func (c *Client) exchange(ctx context.Context, n *node, r request, out any) error {
+func (c *Client) exchange(ctx context.Context, a *attempt, r request, out any) error {
 	deadline, _ := ctx.Deadline()
-	r.query.Set("timeout", max(time.Until(deadline)*9/10, time.Millisecond).String()) // so the node's reason arrives in time
-	body, err := c.open(ctx, n, r)
+	r.query.Set("timeout", max(min(time.Until(deadline), a.silence+a.extra)*9/10, time.Millisecond).String()) // so the node's reason arrives in time
+	body, err := c.open(ctx, a, r)
 	if err != nil {
 		return err
 	}
 	defer body.Close() //nolint:errcheck // it is only read
-	text, err := io.ReadAll(io.LimitReader(body, transport.MaxAnswer))
+	text, err := io.ReadAll(io.LimitReader(progressReader{body, a}, transport.MaxAnswer))
 	if err != nil {
 		return err
 	}
@@ -172,14 +160,17 @@ func (c *Client) exchange(ctx context.Context, n *node, r request, out any) erro
 }
 
 // open sends a request to one node, and returns the body of a successful answer.
-func (c *Client) open(ctx context.Context, n *node, r request) (io.ReadCloser, error) {
-	method := http.MethodGet
+func (c *Client) open(ctx context.Context, a *attempt, r request) (io.ReadCloser, error) {
+	n, method := a.node, http.MethodGet
 	if r.body != nil {
 		method = http.MethodPost
 	}
 	req, err := http.NewRequestWithContext(ctx, method, n.Base+r.path+"?"+r.query.Encode(), bytes.NewReader(r.body))
 	if err != nil {
 		return nil, err
+	}
+	if a.extra > 0 { // package http sends a small body with the header
+		req.Body = progressReader{req.Body, a}
 	}
 	maps.Copy(req.Header, r.header)
 	n.Authorize(req, c.cfg.Token)

@@ -118,17 +118,17 @@ type stream struct {
 func (c *Client) openStream(ctx context.Context, r request) (st *stream, err error) {
 	opening, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
-	err = c.failover(opening, func(attempt context.Context, n *node) error {
+	err = c.failover(opening, 0, func(trying context.Context, a *attempt) error {
 		lasting, cancel := context.WithCancel(ctx)
-		defer context.AfterFunc(attempt, cancel)()
-		pool := n.pool.Load()
-		body, err := c.open(lasting, n, r)
+		defer context.AfterFunc(trying, cancel)()
+		pool := a.pool.Load()
+		body, err := c.open(lasting, a, r)
 		if err != nil {
 			cancel()
-			return cmp.Or(attempt.Err(), err)
+			return cmp.Or(context.Cause(trying), err)
 		}
 		st = &stream{body, cancel, transport.AliveEvery + c.cfg.Failover, func() {
-			n.replacePool(pool)
+			a.replacePool(pool)
 			cancel()
 		}}
 		return nil

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
 	"github.com/logmesh/logmesh/machine"
 )
 
@@ -88,16 +89,10 @@ func (s *Server) readBody(w *answerWriter, r *http.Request) ([]byte, error) {
 	}
 }
 
-// ExtraTime returns what a default timeout gains for a write of some bytes: a second for each 8 KiB. A value travels to the
-// leader and then to two followers, which takes less than that on links of 0.25 Mbit/s.
-func ExtraTime(bytes int64) time.Duration {
-	return time.Duration(min(max(bytes, 0), MaxBatch)>>13) * time.Second
-}
-
 // limited handles a request with a timeout, and limits the number of simultaneous
 // requests.
 func (s *Server) limited(w *answerWriter, r *http.Request, do func(*http.Request) error) error {
-	timeout, err := durationOf(r, "timeout", min(defaultTimeout+ExtraTime(r.ContentLength), maxTimeout), 1, maxTimeout)
+	timeout, err := durationOf(r, "timeout", min(defaultTimeout+transport.ExtraTime(r.ContentLength), maxTimeout), 1, maxTimeout)
 	if err != nil {
 		return err
 	}

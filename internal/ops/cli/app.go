@@ -22,6 +22,7 @@ import (
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/version"
 	"github.com/logmesh/logmesh/internal/ops/api"
+	"github.com/logmesh/logmesh/internal/ops/api/transport"
 	"github.com/logmesh/logmesh/internal/ops/cli/show"
 	"github.com/logmesh/logmesh/internal/ops/config"
 	"github.com/logmesh/logmesh/internal/ops/secret"
@@ -298,7 +299,7 @@ func (a *app) writeTimeout(bytes int) time.Duration {
 	if a.table().Lookup("timeout").Given() {
 		return a.timeout
 	}
-	return a.timeout + api.ExtraTime(int64(bytes))
+	return a.timeout + transport.ExtraTime(int64(bytes))
 }
 
 // withTimeout is context.WithTimeout, but 0 means no limit.

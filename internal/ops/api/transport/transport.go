@@ -27,6 +27,12 @@ const (
 		"A proxy's USER:PASSWORD@ before the host is percent-encoded"
 )
 
+// ExtraTime returns what a default timeout gains for a write of some bytes: a second for each 8 KiB, up to 1 MiB. A value travels
+// to the leader and then to two followers, which takes less than that on links of 0.25 Mbit/s.
+func ExtraTime(bytes int64) time.Duration {
+	return time.Duration(min(max(bytes, 0), 1<<20)>>13) * time.Second
+}
+
 // Address is where a node serves its API.
 type Address struct {
 	Name string        // host:port, unix:PATH or a URL. It has no password
