@@ -3,6 +3,7 @@ package actors
 import (
 	"context"
 	"fmt"
+	"maps"
 	"sync"
 	"testing"
 	"time"
@@ -38,6 +39,8 @@ type meshMember struct {
 	state  *actortest.State
 	disk   gatedFS
 	queues map[codec.PeerID]chan meshFrame
+
+	procedures map[string]state.Procedure // those of actortest, and one with its id as the name
 }
 
 type meshFrame struct {
@@ -81,6 +84,8 @@ func newMesh(t *testing.T, observers int) *mesh {
 func (x *mesh) make(i int, observer bool) *meshMember {
 	x.t.Helper()
 	m := &meshMember{mesh: x, id: codec.PeerID(fmt.Sprint("member", i)), state: actortest.NewState(x.t), queues: map[codec.PeerID]chan meshFrame{}}
+	m.procedures = maps.Clone(actortest.Procedures)
+	m.procedures[string(m.id)] = m.procedures["echo"]
 	m.disk = gatedFS{vfs.NewMem(), make(gate, 1)}
 	l, err := ledger.Open(ledger.Options{
 		FS: m.disk, Dir: "/ledger", Group: actortest.Group, Peer: m.id, Salt: [16]byte{byte(i)}, Fold: consensus.Fold, Logger: actortest.Discard(),
@@ -94,7 +99,7 @@ func (x *mesh) make(i int, observer bool) *meshMember {
 		role = codec.RoleObserver
 	}
 	m.Group = New(Config{
-		Self: m.id, Group: actortest.Group, Ledger: l, State: m.state.State, Procedures: actortest.Procedures, Role: role, Addrs: func() []string { return nil },
+		Self: m.id, Group: actortest.Group, Ledger: l, State: m.state.State, Procedures: m.procedures, Role: role, Addrs: func() []string { return nil },
 		Random: counting(byte(64 * i)),
 		Logger: actortest.Discard(),
 	})

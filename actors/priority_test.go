@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
 // The voter with the highest priority leads, and all members show it. A transfer stays until a priority changes.
@@ -34,6 +35,31 @@ func TestPriorities(t *testing.T) {
 		leadsSoon(first)
 		first.SetPriority(codec.PriorityLow)
 		leadsSoon(high)
+	})
+}
+
+// A voter that gets the lead for a missing procedure keeps it against a higher priority, until a priority changes.
+func TestMissingProcedureOutranksPriority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newMesh(t, 0)
+		high := x.leader()
+		newer := x.others(high)[0]
+		high.SetPriority(codec.PriorityHigh)
+		newer.SetPriority(codec.PriorityLow)
+		time.Sleep(5 * time.Second) // in a bubble
+		call := func() state.Result {
+			r := <-newer.run(t.Context(), func() (*Call, error) { return newer.Begin((&state.Request{Procedure: string(newer.id)}).Append(nil)) })
+			require.NoError(t, r.err)
+			return r.Result
+		}
+		call()
+		time.Sleep(2 * time.Minute) // in a bubble
+		require.Equal(t, newer.id, x.leader().id)
+		require.Equal(t, state.ResultOK, call())
+
+		newer.SetPriority(codec.PriorityNormal)
+		time.Sleep(10 * time.Second) // in a bubble
+		require.Equal(t, high.id, x.leader().id)
 	})
 }
 
