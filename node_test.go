@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -83,6 +84,13 @@ func TestErrorsHaveNoTicket(t *testing.T) {
 		_, err := logmesh.Open(t.Context(), logmesh.Config{Peers: []string{entry}})
 		require.Error(t, err)
 		require.NotContains(t, err.Error(), ticket[len(ticket)-30:len(ticket)-15])
+	}
+}
+
+func TestElectionTimeoutBounds(t *testing.T) {
+	for timeout, valid := range map[time.Duration]bool{0: true, time.Second: true, time.Minute: true, -1: false, time.Second - 1: false, time.Minute + 1: false} {
+		err := logmesh.GroupConfig{Key: logmesh.NewKey(), ElectionTimeout: timeout}.Validate()
+		require.Equal(t, valid, err == nil, "%v: %v", timeout, err)
 	}
 }
 

@@ -36,7 +36,8 @@ type member struct {
 	disk  vfs.FS
 
 	faults p2ptest.Faults
-	role   codec.Role // what it asks to be
+	role   codec.Role          // what it asks to be
+	config logmesh.GroupConfig // start adds the key, the role and KeepLog
 	rows   *recorder
 	node   *logmesh.Node
 	group  *logmesh.Group
@@ -84,7 +85,8 @@ func (m *member) start(t testing.TB, n *p2ptest.Network, peers []*member) {
 	m.node, err = logmesh.Open(ctx, logmesh.Config{Peers: boot, Logger: logger})
 	require.NoError(t, err)
 	// A member that keeps the whole log also fetches it, although the state is smaller.
-	m.group, err = m.node.Join(ctx, logmesh.GroupConfig{Key: groupKey, Role: m.role, KeepLog: logmesh.KeepAll}, kv.Machine)
+	m.config.Key, m.config.Role, m.config.KeepLog = groupKey, m.role, logmesh.KeepAll
+	m.group, err = m.node.Join(ctx, m.config, kv.Machine)
 	require.NoError(t, err)
 }
 
