@@ -23,8 +23,7 @@ import (
 	"github.com/logmesh/logmesh/status"
 )
 
-// The log of these tests writes the rows of a table in its first filled blocks. The others overwrite a few of them, with
-// more than 4 MiB.
+// The first blocks of the tests' log fill a table. The other blocks have more than 4 MiB, and overwrite a few rows.
 const (
 	filled    = 16
 	allBlocks = filled + 20

@@ -97,7 +97,7 @@ func (c *coordinator) costs() catchup.Costs {
 	outlines := false
 	for peer, r := range c.s.offers {
 		outlines = outlines || c.Network.Version(peer) >= codec.LinkVersion
-		k.Far = k.Far && c.Network.RoundTrip(peer) >= catchup.FarRoundTrip
+		k.Far = k.Far && c.Network.RoundTrip(peer) >= catchup.FarTrip
 		if r.Head.Blocks > 0 {
 			k.Entries = max(k.Entries, uint64(r.Head.Last)/r.Head.Blocks)
 		}

@@ -1,18 +1,12 @@
 package catchup
 
-import (
-	"time"
-
-	"github.com/logmesh/logmesh/codec"
-)
+import "github.com/logmesh/logmesh/codec"
 
 const (
 	// LeastLog is the size of a log, in bytes, up to which a session fetches it even if the state is smaller.
 	LeastLog = 32 << 20
 	// leastFarLog takes the place of LeastLog for a node that is far and has most of the rows.
 	leastFarLog = 4 << 20
-	// FarRoundTrip is the round trip from which bytes on the link count more than the work on a checkpoint.
-	FarRoundTrip = 20 * time.Millisecond
 
 	// outlineShare divides the state's size into about that of its outlines, rounded up.
 	outlineShare = 64
@@ -27,7 +21,7 @@ type Costs struct {
 	State   uint64
 	Old     uint64 // size of this node's old rows; 0 if no peer sends outlines
 
-	Far        bool // all peers are at least FarRoundTrip away
+	Far        bool // all peers are at least FarTrip away
 	Room       bool // the disk has room for a second copy of the state
 	AfterState bool // this catch-up has tried the state already
 }
