@@ -210,7 +210,7 @@ func (h *Handler) Duplicate(err error) { h.g.send(&h.g.raft.Address, raft.Duplic
 // Called answers a peer's request.
 func (h *Handler) Called(ctx context.Context, from codec.PeerID, m codec.Message) codec.Answer {
 	timeout := callTimeout
-	switch m.(type) { // the callers of these wait as long as this node is alive
+	switch m.(type) { // the caller of a write or a strong read waits as long as this node is alive
 	case *codec.Propose:
 		timeout = clientsession.AcceptTimeout
 	case *codec.ReadIndex:

@@ -78,7 +78,7 @@ func (g *Group) call(ctx context.Context, p peer.ID, m codec.Message) (answer co
 		return answer, err
 	}
 	defer context.AfterFunc(ctx, func() { _ = s.Reset() })() // codeClosed would end the bond
-	_ = s.CloseWrite() // fails if the answer is here already and the peer has closed its side
+	_ = s.CloseWrite()                                       // fails if the answer is here already and the peer has closed its side
 	if err := receive(s, &answer); err != nil {
 		_ = s.ResetWithError(codeProtocol)
 		return answer, explain(err)
