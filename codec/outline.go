@@ -28,7 +28,7 @@ type (
 	WantRows struct {
 		Lease  uint64 `cbor:"1,keyasint"`
 		Number uint64 `cbor:"2,keyasint"`
-		// Runs has numbers of rows in unsigned LEB128: in turn of those that the requester has, and of those that it lacks.
+		// Runs has counts in unsigned LEB128: in turn of rows that the requester has, and of rows that it lacks.
 		Runs []byte `cbor:"3,keyasint"`
 		Own  Hash   `cbor:"4,keyasint"` // Leaf of the rows that it has
 	}

@@ -156,7 +156,7 @@ func TestCosts(t *testing.T) {
 	}
 }
 
-// Whatever the old rows are, and however they fail, each page arrives as it is.
+// Each page arrives as it is, with any old rows and any failure of their store.
 func TestRandom(t *testing.T) {
 	reused := 0
 	for seed := range uint64(200) {

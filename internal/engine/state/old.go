@@ -1,6 +1,6 @@
 package state
 
-// OldRows are rows from which a node builds the pages of a checkpoint. Nothing is known about them: they may be behind,
+// OldRows are rows from which a node builds the pages of a checkpoint. They may be behind,
 // damaged, or of another log. Any goroutine may call the methods.
 type OldRows interface {
 	// Size returns their size in bytes, or 0 if there are none.
