@@ -106,7 +106,7 @@ func Outcome(y logmesh.SyncStatus) string {
 // Progress returns the parts of a line about the progress of a session.
 func Progress(y logmesh.SyncStatus) []string {
 	return []string{
-		Share(y.Done, y.Needed), Count(y.Done) + " of " + Count(y.Needed) + unit(y), Size(y.Bytes), Rate(y.PerSec), Left(y.Left),
+		Share(y.Done, y.Needed), Count(y.Done) + " of " + Count(y.Needed) + unit(y), stored(y), Rate(y.PerSec), Left(y.Left),
 	}
 }
 
@@ -118,9 +118,17 @@ func unit(y logmesh.SyncStatus) string {
 	return " blocks"
 }
 
+// stored returns the size of what a session has stored. If it has reused rows, the size that the link has carried comes first.
+func stored(y logmesh.SyncStatus) string {
+	if y.Reused > 0 {
+		return "fetched " + Size(y.Fetched) + " of " + Size(y.Bytes)
+	}
+	return Size(y.Bytes)
+}
+
 // Summary returns the parts of a line about a session that has ended.
 func Summary(y logmesh.SyncStatus) []string {
-	parts := []string{Outcome(y), Count(y.Done) + unit(y), Size(y.Bytes), "in " + Took(y.Elapsed), Rate(y.PerSec)}
+	parts := []string{Outcome(y), Count(y.Done) + unit(y), stored(y), "in " + Took(y.Elapsed), Rate(y.PerSec)}
 	return append(parts, Remarks(y)...)
 }
 
@@ -132,7 +140,7 @@ func Limits(y logmesh.SyncStatus) []string {
 // Remarks returns remarks about a session: reused rows, the leader's part, and duplicate blocks.
 func Remarks(y logmesh.SyncStatus) (parts []string) {
 	if y.Reused > 0 {
-		parts = append(parts, "fetched "+Size(y.Fetched), "reused "+Size(y.Reused))
+		parts = append(parts, "reused "+Size(y.Reused))
 	}
 	if sum := y.Counts.LeaderBytes + y.Counts.OtherBytes; sum > 0 {
 		parts = append(parts, "leader gave "+Share(y.Counts.LeaderBytes, sum))
