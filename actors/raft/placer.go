@@ -27,6 +27,7 @@ type placer struct {
 	policy     placement.Policy
 	steppedAt  time.Time
 	own        placement.Voter // as this node reports itself
+	explained  time.Time       // end of the last wait that was logged
 	resignedAt time.Time
 	successor  codec.RaftID // of that resignation, if the policy chose it; else 0
 }
@@ -46,6 +47,7 @@ func (p *placer) tick() {
 	voters := p.voters(now, config)
 	p.core.Prefer(placement.Ranks(voters))
 	successors := p.policy.Step(placement.Facts{Now: now, Self: p.Self, Leader: st.Leader, Term: st.Term, Voters: voters})
+	p.explainWaits(now, voters)
 	if len(successors) == 0 || !p.core.TakesCommands() {
 		return
 	}
@@ -56,6 +58,16 @@ func (p *placer) tick() {
 		p.Logger.Info("another voter has a higher priority, or is nearer to a majority", "peer", to.Peer)
 		p.policy.Offered(now, to.Peer)
 		p.resign(to.RaftID)
+	}
+}
+
+// explainWaits logs once why a better voter does not get the lead.
+func (p *placer) explainWaits(now time.Time, voters []placement.Voter) {
+	for _, v := range voters {
+		if until := p.policy.BarredUntil(v.Peer); until.After(now) && until.After(p.explained) {
+			p.explained = until
+			p.Logger.Info("a better voter has failed as leader, and waits for the lead", "peer", v.Peer, "seconds", until.Sub(now).Round(time.Second).Seconds())
+		}
 	}
 }
 

@@ -94,6 +94,15 @@ func (p *Policy) Step(f Facts) (successors []codec.PeerID) {
 	return successors
 }
 
+// BarredUntil returns the end of the wait of a voter that has failed as leader. It is zero unless that voter was better than
+// this leader at the last Step.
+func (p *Policy) BarredUntil(voter codec.PeerID) time.Time {
+	if r := p.voters[voter]; r != nil && !r.betterSince.IsZero() {
+		return r.barredUntil
+	}
+	return time.Time{}
+}
+
 // observe updates the records.
 func (p *Policy) observe(f Facts) {
 	if p.voters == nil {

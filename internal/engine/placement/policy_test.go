@@ -167,3 +167,14 @@ func TestMajority(t *testing.T) {
 	require.Zero(t, Majority([]time.Duration{5}, 3))
 	require.Zero(t, Majority(nil, 1))
 }
+
+// Only the leader knows of a wait, and only of a voter that is better.
+func TestBarredUntil(t *testing.T) {
+	g := newGroup(3)
+	g.voters[1].Priority, g.crashes[1] = codec.PriorityHigh, 2*time.Second
+	g.run(15 * time.Second)
+	for i := range g.policies {
+		require.Equal(t, i == g.leader, g.policies[i].BarredUntil("b").After(time.Unix(15, 0)))
+		require.Zero(t, g.policies[i].BarredUntil("c"))
+	}
+}
