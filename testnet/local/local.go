@@ -122,8 +122,11 @@ func (l *local) provide(ctx context.Context, program string) error {
 		return build.Run()
 	}
 	program, err := filepath.Abs(program)
+	if err == nil {
+		_, err = os.Stat(program)
+	}
 	if err != nil {
-		return err
+		return fmt.Errorf("--program: %w", err)
 	}
 	if err := os.Remove(l.path("logmesh")); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

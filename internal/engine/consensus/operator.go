@@ -202,7 +202,7 @@ func (c *Core) Transfer(to codec.RaftID) codec.Answer {
 		case to == c.cfg.ID:
 			return c.ok()
 		case m.Role != codec.RoleVoter:
-			return refused("%s is a %v: only a voter can lead", name(m), m.Role)
+			return refused("%s has the role %v: only a voter can lead", name(m), m.Role)
 		case c.transferring():
 			return unavailable("leadership is being handed over")
 		case !ready:

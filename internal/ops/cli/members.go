@@ -181,9 +181,10 @@ their number. The leader refuses observers, and members that are silent, catchin
 
 func (a *app) membersTransfer() *cobra.Command {
 	return a.onMember(&cobra.Command{
-		Use:     "transfer PEER",
-		Short:   "Transfer leadership to a voter",
-		Long:    "Transfer leadership to a voter. The leader refuses one that is silent, catching up or replaying.\n\n" + peerHelp,
+		Use:   "transfer PEER",
+		Short: "Transfer leadership to a voter",
+		Long: "Transfer leadership to a voter. The leader refuses one that is silent, catching up or replaying.\n" +
+			"The voter keeps the lead against priorities and distances, until it loses the lead or a priority changes.\n\n" + peerHelp,
 		Example: "  logmesh members transfer 4Cs222",
 	}, func(ctx context.Context, c *api.Client, _ logmesh.Membership, m logmesh.MemberStatus) (string, error) {
 		_, err := c.Transfer(ctx, m.RaftID)

@@ -42,7 +42,7 @@ func (a *app) tuneCommand() *cobra.Command {
 		return c.Tune(ctx, t)
 	})
 	cmd.Flags().Var(&rate, "serve-rate", "maximum bytes per second for members that catch up; 0: no limit")
-	cmd.Flags().StringVar(&priority, "priority", "", "high: this voter should lead; normal; low: it leads only if no other can")
+	cmd.Flags().StringVar(&priority, "priority", "", "high: this voter should lead; normal; low: it hands the lead over to any other")
 	return cmd
 }
 
