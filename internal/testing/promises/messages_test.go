@@ -18,7 +18,8 @@ import (
 var (
 	newerSamples = map[string][]string{first: {"Fetch outlines", "Answer with keys", "Answer of a restricted group"}, second: {"Fetch outlines"}}
 	newerFields  = map[string]*regexp.Regexp{
-		first:  regexp.MustCompile(`^Answer\.(Keys|Config\.Restricted|Config\.Members\.Grant)[ .]|^(Keys|Present|Restrict|Return|Revoke|SetRight)\.|^Extend\.Reopen |^Fetch\.Outlines |^Progress\.Clock |` + leaderFields),
+		first: regexp.MustCompile(`^Answer\.(Keys|Config\.Restricted|Config\.Members\.Grant)[ .]|^(Keys|Present|Restrict|Return|Revoke|SetRight)\.|` +
+			`^Extend\.Reopen |^Fetch\.Outlines |^Progress\.Clock |` + leaderFields),
 		second: regexp.MustCompile(`^Extend\.Reopen |^Fetch\.Outlines |^Progress\.Clock |` + leaderFields),
 	}
 )
