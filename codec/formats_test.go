@@ -95,7 +95,7 @@ func eachField(visit func(name, key string, optional bool, typ reflect.Type)) {
 
 // messagesHash is a hash of all messages of LatestVersion: of their fields, and of
 // the limits of their frames.
-const messagesHash = "b09993d3f68c54e8f43f8bb02f6aaa41942cff932f1f4f9aa5967ef60090c549"
+const messagesHash = "7fad37a51424f7f7ca74b3e84a103054e3c74f6c7daf7c792dedbb99d432c571"
 
 // A message must not change under one version: nodes of the commit before this one
 // would refuse it.

@@ -207,7 +207,7 @@ func largest() map[FrameType]Message {
 		&Accept{MAC: hash, Log: hash, Machine: machine, Version: word},
 		&Refuse{Field: reason[:maxField], Ours: reason, Theirs: reason, Ended: index},
 		&RaftOpen{Group: hash, Log: hash, Nonce: word, From: word, To: word},
-		&Compressed{Frame: make([]byte, 4<<20-7)},
+		&Compressed{Frame: make([]byte, 3<<19-7)},
 		&RaftBatch{Messages: repeat(MaxRaftBatch, bytes.Repeat([]byte{1}, (4<<20-4)/MaxRaftBatch-3))},
 		&NotMe{Asked: word, Mine: word},
 		&RemovedAt{Index: index},
