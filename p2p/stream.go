@@ -90,8 +90,9 @@ func (s *stream) checkReset(err error) {
 	}
 }
 
+// Close waits up to 10 s for a peer that has not confirmed the protocol yet, or until the bond ends.
 func (s *stream) Close() error {
-	s.unbind()
+	defer s.unbind()
 	return s.Stream.Close()
 }
 

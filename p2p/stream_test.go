@@ -310,6 +310,36 @@ func TestCloseEndsStreams(t *testing.T) {
 	b.until(t, "unbonded", func() bool { return len(b.bonds) == 0 })
 }
 
+// unconfirmed is a stream whose peer never confirms the protocol: Close waits for a reset.
+type unconfirmed struct {
+	network.Stream
+	closing, reset chan struct{}
+}
+
+func (s unconfirmed) Close() error {
+	close(s.closing)
+	<-s.reset
+	return nil
+}
+
+func (s unconfirmed) ResetWithError(code network.StreamErrorCode) error {
+	close(s.reset)
+	return s.Stream.ResetWithError(code)
+}
+
+func TestGroupDoesNotWaitForAClosingStream(t *testing.T) {
+	a := start(t, 1, nil)
+	b := start(t, 2, nil, a)
+	bonded(t, a, b)
+	raw, err := b.group.openOn(t.Context(), a.net.id, protoRaft)
+	require.NoError(t, err)
+	silent := unconfirmed{raw, make(chan struct{}), make(chan struct{})}
+	s := newStream(silent, b.group, b.group.awaitBond(a.net.id))
+	b.group.wg.Go(func() { _ = s.Close() })
+	<-silent.closing
+	require.NoError(t, b.group.Close())
+}
+
 // Fault H6: a stranger that opens the streams of a group is refused before any
 // byte of them is read, whatever it sends.
 func TestStrangerIsRefused(t *testing.T) {
