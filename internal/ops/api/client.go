@@ -145,7 +145,7 @@ func (c *Client) SetServeRate(ctx context.Context, bytesPerSec int64) error {
 
 // Tune changes settings of the running node.
 func (c *Client) Tune(ctx context.Context, t Tuning) error {
-	_, err := call[Tuning](ctx, c, post("/v1/tune", t))
+	_, err := call[Tuned](ctx, c, post("/v1/tune", t))
 	return err
 }
 

@@ -56,7 +56,7 @@ func TestSchemasAreTheTypes(t *testing.T) {
 		reflect.TypeFor[api.Written](),
 		reflect.TypeFor[api.Error](), reflect.TypeFor[api.MemberChange](), reflect.TypeFor[logmesh.Access](),
 		reflect.TypeFor[api.AccessRequest](), reflect.TypeFor[api.AccessChanges](), reflect.TypeFor[logmesh.KeyStatus](),
-		reflect.TypeFor[api.Secret](), reflect.TypeFor[api.Tuning](), reflect.TypeFor[api.ClockConfirmation](),
+		reflect.TypeFor[api.Secret](), reflect.TypeFor[api.Tuning](), reflect.TypeFor[api.Tuned](), reflect.TypeFor[api.ClockConfirmation](),
 		reflect.TypeFor[api.ClockResult](), reflect.TypeFor[api.Mesh](), reflect.TypeFor[api.MeshItem](),
 		reflect.TypeFor[api.MeshCall](),
 	} {

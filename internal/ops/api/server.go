@@ -264,6 +264,12 @@ type Tuning struct {
 	Priority  *logmesh.Priority `json:"priority,omitempty"`   // high, normal or low
 }
 
+// Tuned is the answer to a Tuning.
+type Tuned struct {
+	ServeRate int64             `json:"serve_rate"`         // also if the request has not changed it
+	Priority  *logmesh.Priority `json:"priority,omitempty"` // only if the request has set it
+}
+
 func (s *Server) tune(_ *http.Request, body []byte) (any, error) {
 	const hint = `send {"serve_rate":8388608} or {"priority":"high"}`
 	var t Tuning
@@ -281,10 +287,11 @@ func (s *Server) tune(_ *http.Request, body []byte) (any, error) {
 			return nil, err
 		}
 	}
-	if t.ServeRate != nil {
-		s.node.SetServeRate(*t.ServeRate)
+	if t.ServeRate == nil {
+		return Tuned{s.node.Status().ServeRate, t.Priority}, nil
 	}
-	return t, nil
+	s.node.SetServeRate(*t.ServeRate)
+	return Tuned{*t.ServeRate, t.Priority}, nil
 }
 
 func writeText(w http.ResponseWriter, status int, text string) error {

@@ -46,6 +46,7 @@ func newBench(t testing.TB) *bench {
 		Syncs:        func(cells int) []logmesh.SyncStatus { b.cells = cells; return b.syncs },
 		Peers:        func() []logmesh.PeerStatus { return b.peers },
 		SetServeRate: func(r int64) { b.rate = r },
+		SetPriority:  func(logmesh.Priority) error { return nil },
 	}, addr)
 	s.Start()
 	t.Cleanup(s.Close)
@@ -325,6 +326,12 @@ func TestStatusAndTune(t *testing.T) {
 	require.Equal(t, b.status, st)
 	require.NoError(t, b.client.SetServeRate(t.Context(), 0))
 	require.Zero(t, b.rate)
+
+	b.status.ServeRate = 7
+	for request, want := range map[string]string{`{"serve_rate":5}`: `{"serve_rate":5}`, `{"priority":"low"}`: `{"serve_rate":7,"priority":"low"}`} {
+		_, answer, _ := b.send(t, "POST", "/v1/tune", request, "Content-Type", "application/json")
+		require.JSONEq(t, want, answer)
+	}
 }
 
 // A node gets a shorter timeout than its client has, so that its own error arrives in time.
