@@ -35,6 +35,7 @@ type timer struct {
 // transfer is a leader's record of the appends to a member.
 type transfer struct {
 	sent    codec.Index // end of the last append with entries; 0: that was a probe
+	probed  codec.Index // first entry of the last probe
 	large   codec.Index // end of the last large append
 	largeAt uint64      // tick since which a large append is unacknowledged
 }
@@ -112,8 +113,8 @@ func (c *Core) Congested(id codec.RaftID) bool {
 	return p != nil && p.match < p.transfer.large && c.now < c.timer.fullUntil
 }
 
-// limitProbe records an append, and takes the entries out of a large probe. The library repeats a probe at each answer to a heartbeat,
-// which on a slow link is much more often than the probe can leave. The entries follow when the member has accepted it.
+// limitProbe records an append, and takes the entries out of a probe that is large or repeated. The library repeats a probe at each
+// answer to a heartbeat, which on a slow link is much more often than the probe can leave. The entries follow when the member has accepted it.
 func (c *Core) limitProbe(m *raftpb.Message) {
 	p := c.peers[codec.RaftID(m.GetTo())]
 	if p == nil || len(m.GetEntries()) == 0 {
@@ -122,10 +123,14 @@ func (c *Core) limitProbe(m *raftpb.Message) {
 	t, after := &p.transfer, codec.Index(m.GetIndex())
 	continues := after == t.sent && after != 0
 	t.sent = after + codec.Index(len(m.GetEntries()))
+	large := sizeOf(m.GetEntries()) >= largeAppend
 	switch {
-	case sizeOf(m.GetEntries()) < largeAppend:
 	case !continues && !c.replicates(codec.RaftID(m.GetTo())):
-		m.Entries, t.sent = nil, 0
+		if large || t.probed == after+1 {
+			m.Entries, t.sent = nil, 0
+		}
+		t.probed = after + 1
+	case !large:
 	case p.match >= t.large:
 		t.large, t.largeAt = t.sent, c.now
 	default:

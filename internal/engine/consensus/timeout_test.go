@@ -143,26 +143,28 @@ func TestLeaderOfFullLink(t *testing.T) {
 	}
 }
 
-// Heartbeats overtake the appends to a member that lags. Their answers do not fill the link with copies of a large probe.
+// Heartbeats overtake the appends to a member that lags. Their answers do not fill the link with copies of a probe.
 func TestProbesAreSmall(t *testing.T) {
-	n := trio(t)
-	leader, a, _ := followers(n)
-	n.sever(a.id, true)
-	n.propose(3, 500_000)
-	leader.core.SendFailed(a.id, false)
-	n.sever(a.id, false)
-	size := 0
-	for range 30 {
-		n.tickOnce()
-		for _, e := range n.deliverOnly(func(e envelope) bool { return e.Heartbeat }) {
-			require.Equal(t, raftpb.MsgApp, opened(t, e).GetType())
-			size += len(e.Data)
+	for _, entrySize := range []int{2000, 500_000} {
+		n := trio(t)
+		leader, a, _ := followers(n)
+		n.sever(a.id, true)
+		n.propose(3, entrySize)
+		leader.core.SendFailed(a.id, false)
+		n.sever(a.id, false)
+		size := 0
+		for range 30 {
+			n.tickOnce()
+			for _, e := range n.deliverOnly(func(e envelope) bool { return e.Heartbeat }) {
+				require.Equal(t, raftpb.MsgApp, opened(t, e).GetType())
+				size += len(e.Data)
+			}
 		}
+		require.Positive(t, size)
+		require.Less(t, size, 10_000)
+		n.ticks(2)
+		require.Equal(t, leader.core.last(), a.core.last())
 	}
-	require.Positive(t, size)
-	require.Less(t, size, 10_000)
-	n.ticks(2)
-	require.Equal(t, leader.core.last(), a.core.last())
 }
 
 // An observer that rests gets few heartbeats, keeps its leader, and counts as active. It gets a write at once, also if the
