@@ -245,4 +245,9 @@ func bonded(t testing.TB, all ...*member) {
 		}
 		return true
 	}, patience, tick, "bonds")
+	for _, a := range all { // a bond may be ready before the nodes know each other's protocols
+		for _, b := range all {
+			a.net.identified(t.Context(), b.net.id)
+		}
+	}
 }
