@@ -22,6 +22,9 @@ type weather struct {
 	delayMin, delayMax time.Duration // each message has its own delay, so messages can be reordered
 }
 
+// arrivingEvery is as in package p2p. Each notice causes an empty append, which must not cause another notice at once.
+const arrivingEvery = 100 * time.Millisecond
+
 var fair = weather{delayMin: 500 * time.Microsecond, delayMax: 3 * time.Millisecond}
 
 // link is one direction between two members. It has its own random source, so that its
@@ -31,6 +34,8 @@ type link struct {
 	cuts       int // number of actions that cut it now; messages are then lost
 	datagrams  flow
 	heartbeats flow // they overtake the datagrams
+
+	arrivingAt time.Duration // when the receiver was last told that a frame arrives
 }
 
 // pair is the bond of two members: an authenticated connection.

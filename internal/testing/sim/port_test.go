@@ -128,7 +128,8 @@ func (p *process) SendRaft(to codec.PeerID, from, id codec.RaftID, m codec.Messa
 	f := &l.datagrams
 	if droppable {
 		f = &l.heartbeats
-	} else if f.bytes > packetSize { // an earlier frame is on its way
+	} else if f.bytes > packetSize && w.time.now-l.arrivingAt >= arrivingEvery { // an earlier frame is on its way
+		l.arrivingAt = w.time.now
 		w.net.carry(&l.heartbeats, p.m, w.byPeer[to], 0, func(other *process) { other.group.Handler().RaftArriving(p.m.peer, open) })
 	}
 	w.net.datagramIn(f, p.m, w.byPeer[to], len(data), func(other *process) {
