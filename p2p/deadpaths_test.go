@@ -74,6 +74,8 @@ func TestDeadPathBehindALocalProxy(t *testing.T) {
 	client.Listen = nil
 	b := open(t, startNet(t, client), nil)
 	bonded(t, a, b)
+	awaitProtocol(t, a.net, b.net, protoPunch)
+	awaitProtocol(t, b.net, a.net, protoPunch)
 	old := a.net.host.Network().ConnsToPeer(b.net.id)[0]
 	proxy.forgets.Add(1)
 	require.Eventually(t, old.IsClosed, 25*time.Second, tick, "before yamux gives it up")

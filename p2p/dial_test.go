@@ -50,6 +50,8 @@ func TestStrangerIsNoRelayAndCannotPunch(t *testing.T) {
 	a := start(t, 1, nil)
 	stranger := startNet(t, config(2, a.net.Addrs()...))
 	require.NoError(t, stranger.reach(t.Context(), a.net.id))
+	awaitProtocol(t, stranger, a.net, protoStop) // else the reset may overtake the negotiation
+	awaitProtocol(t, stranger, a.net, protoPunch)
 	s, err := stranger.host.NewStream(t.Context(), a.net.id, protoStop)
 	require.NoError(t, err)
 	_, err = s.Read(make([]byte, 1))

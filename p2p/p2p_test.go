@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
@@ -230,6 +231,12 @@ func (m *member) has(other *member) bool {
 	defer m.mu.Unlock()
 	_, ok := m.bonds[other.id()]
 	return ok
+}
+
+// awaitProtocol waits until a node knows that another one speaks a protocol. A node that has just started may first tell only some.
+func awaitProtocol(t testing.TB, n, other *Net, id protocol.ID) {
+	t.Helper()
+	require.Eventually(t, func() bool { return n.speaks(other.id, id) }, patience, tick, id)
 }
 
 // bonded waits until all of them have bonds with each other.
