@@ -31,6 +31,7 @@ func (g *Group) spawn() {
 		Offer:       g.handler.offer,
 		IsMember:    func(p codec.PeerID) bool { return g.roleOf(p) != 0 },
 		MayFetch:    func(p codec.PeerID) bool { return g.denied(p, codec.TypeFetch) == nil },
+		Digests:     cfg.State.Digests,
 	})
 
 	cfg.State.Reports = g.client.Owns

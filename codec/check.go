@@ -161,7 +161,7 @@ func (m *Extend) check() error { return checkWanted(m.Ranges) }
 
 func (m *Leaves) check() error {
 	return errors.Join(checkBlocks(m.Group, m.Tree), checkCount("leaves", len(m.Leaves), ProofGroup),
-		checkCount("hashes", len(m.Left), maxFrontier), checkCount("hashes", len(m.Right), maxFrontier))
+		checkCount("hashes", len(m.Left), maxFrontier), checkCount("hashes", len(m.Right), maxFrontier), checkCount("digests", len(m.Digests), ProofGroup))
 }
 
 func (m *Blocks) check() error {

@@ -95,7 +95,7 @@ func eachField(visit func(name, key string, optional bool, typ reflect.Type)) {
 
 // messagesHash is a hash of all messages of LatestVersion: of their fields, and of
 // the limits of their frames.
-const messagesHash = "7fad37a51424f7f7ca74b3e84a103054e3c74f6c7daf7c792dedbb99d432c571"
+const messagesHash = "7e29dd195df54437076aac7e67c60c471a1f880d2f7af7b74f28b9c725993f75"
 
 // A message must not change under one version: nodes of the commit before this one
 // would refuse it.

@@ -247,7 +247,7 @@ func (c *coordinator) fetcher(peer codec.PeerID) *actor.Address {
 	at := new(actor.Address)
 	c.fetchers[peer] = at
 	fetch.Start(at, c.Env, fetch.Config{
-		Peer: peer, Coordinator: c.Address(), Uncompressed: c.cfg.Uncompressed, Stray: &c.s.stray, OldRows: c.cfg.State.OldRows(),
+		Peer: peer, Coordinator: c.Address(), Uncompressed: c.cfg.Uncompressed, Stray: &c.s.stray, OldRows: c.cfg.State.OldRows(), Guess: c.cfg.State.Guess,
 		Panicked: func(err error) {
 			c.cfg.FetchFailed(err)
 			c.Address().Send(fetchPanicked{peer, at})

@@ -55,10 +55,11 @@ type (
 type Config struct {
 	Peer         codec.PeerID
 	Coordinator  *actor.Address
-	Uncompressed bool           // never ask for compressed blocks
-	OldRows      state.OldRows  // for leases that allow outlines
-	Stray        *atomic.Uint64 // counts frames that belong to no open lease. As messages, they could fill a mailbox
-	Panicked     func(error)    // gets a panic, which ends this actor alone
+	Uncompressed bool                                       // never ask for compressed blocks
+	OldRows      state.OldRows                              // for leases that allow outlines
+	Guess        func(group uint64, digests []codec.Digest) // see state.State.Guess
+	Stray        *atomic.Uint64                             // counts frames that belong to no open lease. As messages, they could fill a mailbox
+	Panicked     func(error)                                // gets a panic, which ends this actor alone
 }
 
 // Start starts a fetch actor at an address. It opens its stream with the first message.
@@ -204,6 +205,9 @@ func (f *fetcher) frame(fr stream.Frame) {
 	case codec.TypeLeaves:
 		var m codec.Leaves
 		if err = codec.Decode(fr.Body, &m); err == nil && m.Lease == f.lease {
+			if m.Digests != nil {
+				f.cfg.Guess(m.Group, m.Digests)
+			}
 			f.cfg.Coordinator.Send(LeavesArrived{catchup.LeavesArrived{Peer: f.cfg.Peer, Leaves: m}, fr.Done})
 			return
 		}

@@ -92,6 +92,17 @@ func blockOf(lease, number uint64) *codec.Blocks {
 
 func endOf(lease uint64) *codec.End { return &codec.End{Lease: lease, Reason: codec.EndDone} }
 
+func TestDigestsBecomeGuesses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, guesses := newFetching(t), map[uint64][]codec.Digest{}
+		x.f.cfg.Guess = func(group uint64, digests []codec.Digest) { guesses[group] = digests }
+		x.send(fetchOf(2, 0, 96))
+		digests := []codec.Digest{{1}}
+		x.answer(x.stream(0), &codec.Leaves{Lease: 2}, &codec.Leaves{Lease: 2, Group: 1, Digests: digests}, &codec.Leaves{Lease: 1, Group: 2, Digests: digests})
+		require.Equal(t, map[uint64][]codec.Digest{1: digests}, guesses)
+	})
+}
+
 // Many goroutines send Fetches at once. The peer gets each lease once, and only one at
 // a time.
 func TestOneLeasePerPeer(t *testing.T) {

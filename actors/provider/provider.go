@@ -53,7 +53,8 @@ type Config struct {
 	BytesPerSec int64 // see RateChanged
 	Offer       func(codec.AvailabilityRequest) codec.AvailabilityReply
 	IsMember    func(codec.PeerID) bool
-	MayFetch    func(codec.PeerID) bool // reports whether a peer has the right to catch up
+	MayFetch    func(codec.PeerID) bool           // reports whether a peer has the right to catch up
+	Digests     func(group uint64) []codec.Digest // see state.State.Digests; it may read the disk
 }
 
 // Counts counts what this node served to peers that catch up.

@@ -23,6 +23,7 @@ type serving struct {
 	ledger  *ledger.Ledger
 	log     *actortest.Log
 	pid     Actor
+	net     actortest.Network
 	p       *provider
 	members map[codec.PeerID]bool
 }
@@ -31,9 +32,10 @@ func newServing(t *testing.T, log *actortest.Log, rate int64) *serving {
 	t.Helper()
 	x := &serving{t: t, ledger: actortest.OpenLedger(t, actortest.Self), log: log, members: map[codec.PeerID]bool{}}
 	require.NoError(t, x.ledger.Release(0, log.Blocks))
-	env := actortest.NewEnv(t, x.ledger, nil)
+	env := actortest.NewEnv(t, x.ledger, &x.net)
 	x.p = newProvider(&x.pid, env, Config{
 		BytesPerSec: rate,
+		Digests:     func(group uint64) []codec.Digest { return []codec.Digest{{byte(group)}} },
 		MayFetch:    func(codec.PeerID) bool { return true },
 		IsMember:    func(p codec.PeerID) bool { return x.members[p] },
 		Offer: func(req codec.AvailabilityRequest) codec.AvailabilityReply {
@@ -116,6 +118,30 @@ func wants(pairs ...uint64) (out []codec.WantRange) {
 		out = append(out, codec.WantRange{From: pairs[i], To: pairs[i+1]})
 	}
 	return out
+}
+
+// An older program would refuse the digests, and they would not help on a slow link or without blocks.
+func TestDigestsGoOnlyWhereTheyHelp(t *testing.T) {
+	log := actortest.NewLog(t, 40, 100, "a")
+	for _, c := range []struct {
+		version uint64
+		fetch   codec.Fetch
+		want    []codec.Digest
+	}{
+		{codec.LinkVersion, codec.Fetch{}, []codec.Digest{{1}}},
+		{codec.LinkVersion - 1, codec.Fetch{}, nil},
+		{codec.LinkVersion, codec.Fetch{Zstd: true}, nil},
+		{codec.LinkVersion, codec.Fetch{Leaves: true}, nil},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			x := newServing(t, log, 0)
+			x.net.Speaks = c.version
+			r := x.connect("peer", 1<<20)
+			c.fetch.Lease, c.fetch.Tree, c.fetch.Ranges = 1, 40, wants(32, 33)
+			r.tell(&c.fetch)
+			require.Equal(t, c.want, r.next().(*codec.Leaves).Digests, "%+v", c)
+		})
+	}
 }
 
 func TestServeInListOrder(t *testing.T) {

@@ -188,11 +188,20 @@ func (p *provider) sendLeaves(s *session, number uint64) bool {
 		return false
 	}
 	s.leaves[group] = true
-	bytes := int64(len(m.Leaves)+len(m.Left)+len(m.Right)) * int64(len(codec.Hash{}))
+	if p.wantsDigests(s) {
+		m.Digests = p.cfg.Digests(group)
+	}
+	bytes := int64(len(m.Leaves)+len(m.Left)+len(m.Right)+len(m.Digests)) * int64(len(codec.Hash{}))
 	if err := s.conn.Send(m, p.written(s, bytes)); err != nil {
 		p.remove(s)
 		return false
 	}
 	p.count(s, bytes)
 	return true
+}
+
+// wantsDigests reports whether digests help the peer to apply the blocks of its lease. If it asks for compression, the link
+// limits it more than its processors do.
+func (p *provider) wantsDigests(s *session) bool {
+	return s.lease.Checkpoint == 0 && !s.lease.LeavesOnly && !s.lease.Zstd && p.Network.Version(s.peer) >= codec.LinkVersion
 }

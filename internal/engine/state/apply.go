@@ -64,8 +64,12 @@ func (s *State) Begin(now time.Time, entries []codec.Entry, out func(Outcome)) (
 	c.bulk = len(entries) >= BulkEntries && len(s.waits.all) == 0
 	s.mu.Unlock()
 	c.writes = slices.Grow(c.writes, len(entries)+len(entries)/4) // most entries have one write, and sessions add some
-	for i := range entries {
-		s.apply(c, &entries[i])
+	for rest := entries; len(rest) > 0; {
+		n := s.forecast.prepare(&s.at, rest)
+		for i := range rest[:n] {
+			s.apply(c, &rest[i])
+		}
+		rest = rest[n:]
 	}
 	for id, session := range s.touched {
 		c.writes = append(c.writes, Write{OpSet, sessionKey(id), session.append(nil)})
@@ -149,6 +153,7 @@ func (s *State) apply(c *commit, e *codec.Entry) {
 	}
 	s.at.Index, s.at.Term = e.Index, e.Term
 	if s.at.Fill.Add(len(e.Data)) {
+		c.writes = s.digests.add(c.writes, s.at.Blocks, &s.at.Hash)
 		s.at.Blocks++
 		s.at.BlockEnd, s.at.AtBlock = e.Index, s.at.Hash
 	}
@@ -177,7 +182,7 @@ func (s *State) command(to *commit, e *codec.Entry, c codec.Command) {
 	if o.Skipped {
 		return
 	}
-	s.at.Hash, s.buf = next(s.at.Hash, e.Data, s.buf)
+	s.forecast.advance(&s.at.Hash, e)
 	s.at.Version++
 	s.at.Time = max(s.at.Time, x.Time)
 	for _, w := range x.Writes {

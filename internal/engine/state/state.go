@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/lanes"
 )
 
 // Format names the meaning of the log's entries: writes of key-value rows. Nodes with another
@@ -32,7 +33,7 @@ type State struct {
 	sessions sessions
 	origin   *Origin
 	entry    Entry // scratch
-	buf      []byte
+	digests  digestRow
 	touched  map[codec.SessionID]*session
 	schemas  schemas
 	calendar Calendar
@@ -48,6 +49,7 @@ type State struct {
 
 	overdue  overdue
 	searches searches
+	forecast forecast
 }
 
 // View is the state at one position. It holds resources until Close.
@@ -98,7 +100,7 @@ type Outcome struct {
 
 // Open reads the position and the sessions of a store.
 func Open(store Store) (*State, error) {
-	s := &State{waits: newWaits(), touched: map[codec.SessionID]*session{}}
+	s := &State{waits: newWaits(), touched: map[codec.SessionID]*session{}, forecast: forecast{fast: lanes.Fast()}}
 	if err := s.load(store); err != nil {
 		return nil, err
 	}
@@ -139,6 +141,7 @@ func (s *State) load(store Store) error {
 	s.store = store
 	s.mu.Unlock()
 	s.at, s.sessions, s.origin, s.schemas, s.calendar = at, all, origin, described, calendar
+	s.digests = digestRow{}
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 
 // The first byte of a key in a Store tells the kind of its row. VersionKey is another one.
 const (
+	digestKeys  = 'H' // the running hash after each block, by proof group
 	appliedKey  = 'a' // the position of the state
 	originKey   = 'b' // the rest of an Origin, until the log fits the state
 	sessionKeys = 'c' // client sessions, by id
