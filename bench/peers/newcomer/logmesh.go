@@ -13,7 +13,7 @@ import (
 // joinLogmesh returns the seconds of logmesh bench catchup. Nobody writes meanwhile.
 func joinLogmesh(ctx context.Context, program string, w work, dir string) (float64, error) {
 	text, err := output(exec.CommandContext(ctx, program, "bench", "catchup", "--writes", "0", "--json", "--dir", dir,
-		"--entries", fmt.Sprint(w.Writes), "--keys", fmt.Sprint(w.Keys), "--size", fmt.Sprint(valueSize)))
+		"--entries", fmt.Sprint(w.Writes), "--keys", fmt.Sprint(w.Keys), "--size", fmt.Sprint(valueSize), fmt.Sprint("--import=", w.Import)))
 	if err != nil {
 		return 0, err
 	}

@@ -7,6 +7,9 @@
 // 128 bytes, after the given number of writes. Nobody writes while the new node joins. The time of logmesh is that
 // of logmesh bench catchup: from Join until all is applied and durable. The time of etcd begins when the fourth
 // member is added, and ends when it has the last revision. Older revisions were compacted before.
+//
+// The members of logmesh have compacted and hashed their rows when the node joins. With --import they write the rows in
+// large transactions, and the node joins right after the last one.
 package main
 
 import (
@@ -40,6 +43,7 @@ func main() {
 // work is what both groups have.
 type work struct {
 	Writes, Keys int
+	Import       bool // the node joins right after the writes
 }
 
 const (
@@ -51,6 +55,7 @@ func compare(ctx context.Context) error {
 	var w work
 	flag.IntVar(&w.Writes, "writes", 1_000_000, "number of writes")
 	flag.IntVar(&w.Keys, "keys", 1_000_000, "number of different keys")
+	flag.BoolVar(&w.Import, "import", false, "the node joins logmesh right after an import, as it joins etcd, and not when the members are idle")
 	runs := flag.Int("runs", 3, "number of runs; the output has the medians")
 	dir := flag.String("dir", os.TempDir(), "directory on the disk to measure on")
 	flag.Parse()

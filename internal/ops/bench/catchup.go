@@ -25,6 +25,7 @@ type CatchupConfig struct {
 	Memory  bool // the joiner's ledger is in memory
 	Log     bool // the joiner keeps the whole log, and so fetches it even if the state is smaller
 	Bare    bool // also measure the bare pipeline
+	Import  bool // the members write the rows in large transactions, and the joiner comes right after the last one
 	Runs    int
 	Writes  float64 // writes per second through the leader, before and during the catch-up; 0: none
 	Profile string  // directory for CPU profiles of the last run; it is created if it is missing; empty: none
@@ -54,6 +55,8 @@ func (c CatchupConfig) Validate() error {
 		return fmt.Errorf("--writes %v: 0 to 10000 a second are possible", c.Writes)
 	case c.Keys < 1:
 		return fmt.Errorf("--keys %d: at least 1", c.Keys)
+	case c.Import && (c.Runs > 1 || c.Writes > 0 || c.Bare || c.Memory):
+		return errors.New("--import makes one run, and excludes --writes, --bare and --memory")
 	}
 	return nil
 }
@@ -117,8 +120,12 @@ func (c *catchup) joinerPlace(name string) place {
 
 func memberName(i int) string { return fmt.Sprintf("member%d", i+1) }
 
-// prepare starts the members, each with the log in its ledger.
-func (c *catchup) prepare() error {
+// prepare starts the members, each with the log in its ledger, unless an import writes the log.
+func (c *catchup) prepare() (err error) {
+	if c.Import {
+		c.members, c.addrs, err = startVoters(c.Stage, c.Peers)
+		return err
+	}
 	c.Say("writing the ledgers of %d members, %d entries each", c.Peers, c.Entries)
 	for i := range c.Peers {
 		p, err := c.Start(partMember, memberName(i))
@@ -216,7 +223,13 @@ const baselineTime = 1500 * time.Millisecond
 
 // full measures the catch-up itself and the leader's writes meanwhile.
 func (c *catchup) full(r *catchupRun) error {
-	p, err := c.startJoiner(joinerPlace{Place: c.joinerPlace("joiner"), Peers: c.addrs})
+	p, err := c.Start(partJoiner, "joiner")
+	if err == nil && c.Import {
+		c.written.Head.Last, err = c.importRows()
+	}
+	if err == nil {
+		_, err = stage.Do[none](p, "open", joinerPlace{Place: c.joinerPlace("joiner"), Peers: c.addrs})
+	}
 	if err != nil {
 		return err
 	}
@@ -260,14 +273,6 @@ func (c *catchup) full(r *catchupRun) error {
 		}
 	}
 	return p.End()
-}
-
-func (c *catchup) startJoiner(at joinerPlace) (*stage.Process, error) {
-	p, err := c.Start(partJoiner, "joiner")
-	if err == nil {
-		_, err = stage.Do[none](p, "open", at)
-	}
-	return p, err
 }
 
 // window is a group's window of a catch-up in bytes; see actors.Config.Window.
@@ -328,7 +333,10 @@ func (c *catchup) replay(at place, leave bool) (run, error) {
 	if err := os.RemoveAll(filepath.Join(groupdir.Path(string(at), name), disk.Dir)); err != nil {
 		return run{}, err
 	}
-	p, err := c.startJoiner(joinerPlace{Place: at})
+	p, err := c.Start(partJoiner, "joiner")
+	if err == nil {
+		_, err = stage.Do[none](p, "open", joinerPlace{Place: at})
+	}
 	if err != nil {
 		return run{}, err
 	}

@@ -33,6 +33,7 @@ func (m *member) part() stage.Part {
 			"vote": stage.On(m.vote), "ready": stage.On(m.ready), "load": stage.On(m.load),
 			"leader": stage.On(m.leader), "cpu": stage.On(cpuSeconds), "profile": stage.On(m.profile),
 			"writes": stage.On(m.beginWrites), "took": stage.On(m.took),
+			"import": stage.On(m.importRows), "reach": stage.On(m.reach),
 		},
 		Close: m.close,
 	}
@@ -81,7 +82,7 @@ func (m *member) start(ctx context.Context, last codec.Index) (_ []string, err e
 	if m.group, err = m.node.Join(ctx, groupConfig(), kv.Machine); err != nil {
 		return nil, err
 	}
-	_, err = m.group.Wait(ctx, func(s logmesh.Status) bool { return logmesh.Online(s) && s.Applied >= last })
+	_, err = m.reach(ctx, last)
 	return m.node.Addrs(), err
 }
 

@@ -70,7 +70,8 @@ func Write(ctx context.Context, cfg WriteConfig) (r WriteResult, err error) {
 		return r, err
 	}
 	defer func() { err = s.Close(err) }()
-	voters, err := cfg.start(s)
+	cfg.Say("starting %d voters", cfg.Voters)
+	voters, _, err := startVoters(s, cfg.Voters)
 	if err != nil {
 		return r, err
 	}
@@ -88,33 +89,30 @@ func Write(ctx context.Context, cfg WriteConfig) (r WriteResult, err error) {
 	return cfg.result(slices.Concat(took...), append(before, after...)), errors.Join(err1, err2, err3)
 }
 
-// start starts the group, and returns its members. The first of them leads.
-func (c WriteConfig) start(s *stage.Stage) ([]*stage.Process, error) {
-	c.Say("starting %d voters", c.Voters)
-	var voters []*stage.Process
-	var peers []string
-	for i := range c.Voters {
+// startVoters starts a group, and returns its members and their addresses. The first member leads.
+func startVoters(s *stage.Stage, count int) (voters []*stage.Process, peers []string, _ error) {
+	for i := range count {
 		name := fmt.Sprintf("voter%d", i+1)
 		p, err := s.Start(partMember, name)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		addrs, err := stage.Do[[]string](p, "vote", voteArgs{Place: place(filepath.Join(s.Dir, name)), Voters: c.Voters, Peers: peers})
+		addrs, err := stage.Do[[]string](p, "vote", voteArgs{Place: place(filepath.Join(s.Dir, name)), Voters: count, Peers: peers})
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		voters, peers = append(voters, p), append(peers, addrs...)
 	}
-	if _, err := stage.All[none](s, voters, "ready", stage.Same(c.Voters)); err != nil {
-		return nil, err
+	if _, err := stage.All[none](s, voters, "ready", stage.Same(count)); err != nil {
+		return nil, nil, err
 	}
 	leader, err := leaderOf(s, voters)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	i := slices.Index(voters, leader)
 	voters[0], voters[i] = voters[i], voters[0]
-	return voters, waitQuiet(s, voters)
+	return voters, peers, waitQuiet(s, voters)
 }
 
 // syncTime is how long SyncRate measures.

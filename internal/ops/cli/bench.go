@@ -73,8 +73,8 @@ sessions.`,
   logmesh bench catchup --keys 65536`,
 		Args: exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if cfg.Bare && !cmd.Flags().Changed("writes") {
-				cfg.Writes = 0 // the bare pipeline has no such company
+			if (cfg.Bare || cfg.Import) && !cmd.Flags().Changed("writes") {
+				cfg.Writes = 0 // the bare pipeline has no such company, and an import ends all writes
 			}
 			return measure(a, &cfg.Stage, cfg.Validate, func() (bench.CatchupResult, error) { return bench.Catchup(cmd.Context(), cfg) })
 		},
@@ -87,8 +87,9 @@ sessions.`,
 	fl.BoolVar(&cfg.Memory, "memory", false, "the joining node's ledger is in memory")
 	fl.BoolVar(&cfg.Log, "log", false, "the joining node keeps the whole log, and so fetches it even if the state is smaller")
 	fl.BoolVar(&cfg.Bare, "bare", false, "measure the bare pipeline, too")
+	fl.BoolVar(&cfg.Import, "import", false, "the members import --entries rows, and the node joins right after that")
 	fl.IntVar(&cfg.Runs, "runs", 1, "`number` of runs; the output has the medians")
-	fl.Float64Var(&cfg.Writes, "writes", 50, "`number` of writes per second through the leader, before and during the catch-up; with --bare 0")
+	fl.Float64Var(&cfg.Writes, "writes", 50, "`number` of writes per second through the leader, before and during the catch-up; with --bare or --import 0")
 	fl.StringVar(&cfg.Profile, "profile", "", "`directory` for CPU profiles of all processes in the last run")
 	return a.stageFlags(cmd, &cfg.Stage)
 }

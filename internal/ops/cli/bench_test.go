@@ -101,6 +101,15 @@ func TestBenchCatchupBareInMemory(t *testing.T) {
 	require.Zero(t, r.Before.Writes)
 }
 
+func TestBenchCatchupAfterImport(t *testing.T) {
+	t.Parallel()
+	var r bench.CatchupResult
+	benchOf(t, &r, "catchup", "--entries", "20000", "--size", "128", "--peers", "1", "--import")
+	require.Greater(t, r.Bytes, int64(20_000*128))
+	require.Greater(t, r.Seconds, 0.0)
+	require.Zero(t, r.WritesPer)
+}
+
 // plausible checks what holds of every catch-up.
 func plausible(t *testing.T, r bench.CatchupResult) {
 	t.Helper()
