@@ -32,6 +32,9 @@ const (
 	// maxPrepared is the size of the largest state, in bytes, for which checkpoints are prepared. To hash it takes a
 	// processor some seconds.
 	maxPrepared = 1 << 30
+	// cachedSeconds is how long a prepared checkpoint must be expected to stay the newest, for its pages to be cached. The cache
+	// is a second copy of the state, which a group that writes much would write again and again.
+	cachedSeconds = 60
 )
 
 // MarkWanted asks replay for a checkpoint at an index.
@@ -50,6 +53,7 @@ type checkpoints struct {
 	mark           codec.Index // a checkpoint is wanted there; 0: none is
 	markedAt       time.Time
 	prepared       bool          // no member has asked for the mark or the last checkpoint, so a request need not wait
+	cached         codec.Index   // the checkpoint at this index gets a cache of its pages; 0: none does
 	last           codec.Index   // of the last call of prepare
 	making         codec.Index   // index of the checkpoint that is being cut; 0: none is
 	took           time.Duration // how long the last one took
@@ -126,7 +130,10 @@ func (c *checkpoints) prepare() {
 		return
 	}
 	if next := commonIndex(at, growth, max(prepareWithin, prepareShare*c.took.Seconds())); next != c.mark {
-		c.mark = 0
+		c.mark, c.cached = 0, 0
+		if uint64(growth)*entry*cachedSeconds < uint64(size/prepareParts) {
+			c.cached = next
+		}
 		c.want(next)
 		c.prepared = c.next() != 0
 	}
@@ -227,11 +234,15 @@ func (c *checkpoints) cut(rows state.Copy, at state.Position, tries int) {
 		end(errors.Join(err, rows.Discard()))
 		return
 	}
+	newCheckpoint := state.NewCheckpoint // for one member, each page is read once, which costs less than to cache it everywhere
+	if at.Index == c.cached {
+		newCheckpoint = state.NewCachedCheckpoint
+	}
 	done := make(chan struct{})
 	c.cutting = done
 	c.env.Sched.Go(func() {
 		defer close(done)
-		made, err := state.NewCheckpoint(rows, o, c.stopped.Load)
+		made, err := newCheckpoint(rows, o, c.stopped.Load)
 		c.ready.Store(made)
 		c.env.Post(func() {
 			if made := c.ready.Swap(nil); made != nil {

@@ -30,6 +30,8 @@ func TestPreparedCheckpoint(t *testing.T) {
 				list = actortest.OfType[provider.CheckpointMade](x.others.Take())
 			}
 			require.Equal(t, x.log.Ends[blocks-1].Index, list[0].Index)
+			synctest.Wait()
+			require.Equal(t, list[0].Index, x.replay.checkpoints.cached, "the group is quiet")
 			offered.Store(&list[0].Checkpoint.Checkpoint)
 			time.Sleep(time.Hour)
 			require.Empty(t, actortest.OfType[provider.CheckpointMade](x.others.Take()), "the last one is good enough")

@@ -125,6 +125,7 @@ func EachRow(page []byte, do func(key, value []byte) error) error {
 type Checkpoint struct {
 	codec.Checkpoint
 	rows   Copy
+	cache  PageCache // has the pages behind the first; may be nil
 	origin []byte
 	starts []string       // the first key of each page but the first
 	nodes  [][]codec.Hash // of the tree, by level
@@ -135,13 +136,24 @@ var errStopped = errors.New("it was given up")
 // NewCheckpoint cuts and hashes rows, which may take long. It ends early when stopped, which may be nil,
 // returns true. It closes the rows after an error, and otherwise in Close.
 func NewCheckpoint(rows Copy, o *Origin, stopped func() bool) (*Checkpoint, error) {
-	c := &Checkpoint{rows: rows}
+	return (&Checkpoint{rows: rows}).cut(o, stopped)
+}
+
+// NewCachedCheckpoint is like NewCheckpoint, and also puts the pages into the copy's PageCache.
+func NewCachedCheckpoint(rows Copy, o *Origin, stopped func() bool) (*Checkpoint, error) {
+	return (&Checkpoint{rows: rows, cache: rows.PageCache()}).cut(o, stopped)
+}
+
+func (c *Checkpoint) cut(o *Origin, stopped func() bool) (*Checkpoint, error) {
 	tree := codec.NewTree()
-	err := eachPage(rows, o, func(start string, page []byte) error {
+	err := eachPage(c.rows, o, func(start string, page []byte) error {
 		if start == "" {
 			c.origin = page
 		} else {
 			c.starts = append(c.starts, start)
+			if c.cache != nil {
+				c.cache.Add(page)
+			}
 		}
 		tree.Append(codec.Leaf(page), func(level uint, _ uint64, node codec.Hash) {
 			if uint(len(c.nodes)) == level {
@@ -155,7 +167,7 @@ func NewCheckpoint(rows Copy, o *Origin, stopped func() bool) (*Checkpoint, erro
 		return nil
 	})
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("a checkpoint at index %d: %w", o.At.Index, err), rows.Close())
+		return nil, errors.Join(fmt.Errorf("a checkpoint at index %d: %w", o.At.Index, err), c.rows.Close())
 	}
 	c.Index, c.Pages, c.Root = o.At.Index, tree.Size(), tree.Root()
 	return c, nil
@@ -198,6 +210,11 @@ func (c *Checkpoint) Encoded(number uint64, buf *[]byte) ([]byte, error) {
 	}
 	if number == 0 {
 		return c.origin, nil
+	}
+	if c.cache != nil {
+		if page, ok := c.cache.Page(number-1, buf); ok {
+			return page, nil
+		}
 	}
 	to := lastRow
 	if number < uint64(len(c.starts)) {

@@ -36,6 +36,16 @@ type Copy interface {
 	Snapshot
 	// Discard closes and deletes the copy.
 	Discard() error
+	// PageCache returns the cache for the pages of these rows, or nil. It is empty at first, and ends with the copy.
+	PageCache() PageCache
+}
+
+// PageCache keeps pages as they were hashed, so that to serve one is a single read. It may lose any page.
+type PageCache interface {
+	// Add adds the next page. The first one has the number 0. Add does not keep the slice.
+	Add(page []byte)
+	// Page returns a page exactly as it was added, or false. It may use buf. It must not run at the same time as Add.
+	Page(number uint64, buf *[]byte) ([]byte, bool)
 }
 
 // Store holds the rows of one group. One goroutine at a time calls Commit. Others may call StartFlush and Durable
@@ -214,6 +224,8 @@ type memoryCopy struct {
 	memoryRows
 	m *Memory
 }
+
+func (memoryCopy) PageCache() PageCache { return nil }
 
 func (c memoryCopy) Discard() error {
 	if c.m.kept == c.rows {

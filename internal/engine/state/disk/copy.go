@@ -61,13 +61,15 @@ func (d *Store) Kept() (state.Copy, error) {
 }
 
 func (d *Store) copyAt(index uint64) *storedCopy {
-	return &storedCopy{home: d.home, name: dirName(copyPrefix, index)}
+	name := dirName(copyPrefix, index)
+	return &storedCopy{home: d.home, name: name, pages: pageFile{fs: d.fs, dir: d.in(name)}}
 }
 
 // storedCopy is a state.Copy. It opens its database when it is first read.
 type storedCopy struct {
 	*home
 	name  string
+	pages pageFile
 	begin sync.Once
 	store *Store
 	rows  state.Snapshot
@@ -98,12 +100,15 @@ func (c *storedCopy) Scan(from, to string, reverse bool, yield func(string, []by
 	c.open().Scan(from, to, reverse, yield)
 }
 
+// PageCache implements state.Copy. A page comes from a scan, so the copy is open when one is added.
+func (c *storedCopy) PageCache() state.PageCache { return &c.pages }
+
 func (c *storedCopy) Close() error {
 	c.begin.Do(func() { c.err = errClosed })
 	if c.store == nil {
 		return nil
 	}
-	return errors.Join(c.rows.Close(), c.store.db.Close())
+	return errors.Join(c.pages.close(), c.rows.Close(), c.store.db.Close())
 }
 
 var errClosed = errors.New("it is closed")

@@ -2,6 +2,7 @@ package disk_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -21,10 +22,12 @@ func BenchmarkCheckpoint(b *testing.B) {
 	require.NoError(b, err)
 	chain := state.Chain{}
 	var log []codec.Entry
+	random, value := rand.NewChaCha8([32]byte{}), make([]byte, 128)
 	for i := range rows {
 		c := codec.Command{Session: 2, Seq: uint64(i + 1), Low: uint64(i + 1)}
 		key := state.Prefix("m", "t") + fmt.Sprintf("key/%08d", i)
-		log = append(log, codec.Entry{Index: codec.Index(i + 1), Term: 1, Kind: codec.KindCommand, Data: chain.Set(nil, c, key, make([]byte, 128))})
+		_, _ = random.Read(value) // it never fails
+		log = append(log, codec.Entry{Index: codec.Index(i + 1), Term: 1, Kind: codec.KindCommand, Data: chain.Set(nil, c, key, value)})
 		if len(log) == 10_000 {
 			require.NoError(b, s.Apply(time.Now(), log, nil))
 			log = log[:0]

@@ -27,7 +27,7 @@ const Dir = "state"
 //	N           a database with the rows; the one with the highest number counts
 //	N.damaged   the rows in N are damaged
 //	damaged-N   the rows that were N, until there are others
-//	copy-I      a copy of the rows at index I
+//	copy-I      a copy of the rows at index I, perhaps with a pageFile
 //	from-I      pages of the checkpoint at index I, which are being received
 //	new         a database that is being made
 //	new-rows    a database that will replace damaged rows
@@ -168,6 +168,7 @@ func (h *home) openState(log Log) (*state.State, error) {
 			return nil, err
 		}
 	}
+	h.removePageFiles()
 	number, err := h.newest("")
 	if err != nil {
 		return nil, err
