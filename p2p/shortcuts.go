@@ -12,7 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	"github.com/libp2p/go-libp2p/core/transport"
-	"github.com/libp2p/go-libp2p/p2p/security/noise"
+	tls "github.com/libp2p/go-libp2p/p2p/security/tls"
 	manet "github.com/multiformats/go-multiaddr/net"
 	msmux "github.com/multiformats/go-multistream"
 )
@@ -20,7 +20,7 @@ import (
 // libp2p waits for a round trip to choose the encryption, and for another one to learn the peer's protocols. A node knows what
 // another node will answer. This file sends the next message without waiting, so that a bond over TCP takes three round trips.
 
-// presuming begins the handshake of Noise before a peer has agreed to it.
+// presuming begins the handshake of TLS before a peer has agreed to it.
 type presuming struct {
 	transport.Upgrader
 	isNode  func(peer.ID) bool // nil: none is known
@@ -32,15 +32,15 @@ func (u *presuming) Upgrade(ctx context.Context, t transport.Transport, c manet.
 ) (transport.CapableConn, error) {
 	if dir == network.DirOutbound && u.isNode != nil && !isRelayed(c.RemoteMultiaddr()) && u.isNode(p) {
 		if _, refused := u.refused.LoadAndDelete(p); !refused {
-			c = &presumedConn{Conn: c, early: noiseAgreed(), owed: noiseAgreed(), refused: func() { u.refused.Store(p, true) }}
+			c = &presumedConn{Conn: c, early: tlsAgreed(), owed: tlsAgreed(), refused: func() { u.refused.Store(p, true) }}
 		}
 	}
 	return u.Upgrader.Upgrade(ctx, t, c, dir, p, scope)
 }
 
-// noiseAgreed returns the answer of multistream-select to a proposal of Noise.
-func noiseAgreed() (answer []byte) {
-	for _, line := range []string{msmux.ProtocolID + "\n", noise.ID + "\n"} {
+// tlsAgreed returns the answer of multistream-select to a proposal of TLS.
+func tlsAgreed() (answer []byte) {
+	for _, line := range []string{msmux.ProtocolID + "\n", tls.ID + "\n"} {
 		answer = append(append(answer, byte(len(line))), line...)
 	}
 	return answer
@@ -55,7 +55,7 @@ type presumedConn struct {
 	refused func()
 }
 
-var errNoNoise = errors.New("the peer does not agree to Noise")
+var errNoTLS = errors.New("the peer does not agree to TLS")
 
 func (c *presumedConn) Read(b []byte) (int, error) {
 	if len(c.early) > 0 {
@@ -67,7 +67,7 @@ func (c *presumedConn) Read(b []byte) (int, error) {
 		got := make([]byte, len(c.owed))
 		n, err := c.Conn.Read(got)
 		if !bytes.HasPrefix(c.owed, got[:n]) {
-			err = errNoNoise
+			err = errNoTLS
 		}
 		if err != nil {
 			c.refused() // a reset may have overtaken the refusal

@@ -14,8 +14,8 @@ import (
 	"github.com/logmesh/logmesh/codec"
 )
 
-// A node begins the handshake of Noise before its peer has said anything. After a refusal it negotiates.
-func TestDialPresumesNoise(t *testing.T) {
+// A node begins the handshake of TLS before its peer has said anything. After a refusal it negotiates.
+func TestDialPresumesTLS(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer l.Close()
@@ -29,16 +29,16 @@ func TestDialPresumesNoise(t *testing.T) {
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = c.Close() })
 		require.NoError(t, c.SetDeadline(time.Now().Add(patience)))
-		proposal := make([]byte, len(noiseAgreed()))
+		proposal := make([]byte, len(tlsAgreed()))
 		_, err = io.ReadFull(c, proposal)
 		require.NoError(t, err)
-		require.Equal(t, noiseAgreed(), proposal)
+		require.Equal(t, tlsAgreed(), proposal)
 		return c
 	}
 	const refusal = "\x13" + msmux.ProtocolID + "\n\x03na\n"
 
 	c := accept()
-	_, err = io.ReadFull(c, make([]byte, 2+32)) // the length, and an ephemeral key
+	_, err = io.ReadFull(c, make([]byte, 5+32)) // the header of a record, and a part of the first message
 	require.NoError(t, err)
 	_, err = io.WriteString(c, refusal)
 	require.NoError(t, err)
@@ -48,7 +48,7 @@ func TestDialPresumesNoise(t *testing.T) {
 	require.NoError(t, err)
 	next, err := msmux.ReadNextToken[string](c)
 	require.NoError(t, err)
-	require.Equal(t, "/tls/1.0.0", next)
+	require.Equal(t, "/noise", next)
 }
 
 // The dialer sends its Proof before the listener has answered its Hello.

@@ -52,7 +52,7 @@ func signsOf(c network.Conn) uint64 {
 	return 0
 }
 
-// counting is a security transport whose connections count their bytes below the encryption. A message of Noise takes seconds
+// counting is a security transport whose connections count their bytes below the encryption. An encrypted message takes seconds
 // on a slow line, and nothing of it can be read until it is whole.
 type counting struct{ sec.SecureTransport }
 

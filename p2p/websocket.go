@@ -27,7 +27,7 @@ import (
 const (
 	// websocketDelay lets a dial over plain TCP win, which needs no proxy.
 	websocketDelay = 250 * time.Millisecond
-	// websocketBuffer holds a whole message of Noise, in bytes, so that each needs only one frame.
+	// websocketBuffer holds an encrypted frame of yamux, in bytes, so that each needs only one frame of the WebSocket.
 	websocketBuffer = 65 << 10
 )
 
