@@ -1,12 +1,17 @@
 package mesh
 
-import "sort"
+import (
+	"sort"
+	"sync"
+)
 
 const (
 	minChunk = 4 << 10 // bytes
 	maxChunk = 64 << 10
-	maxFree  = 16 // chunks that wait for their next use
 )
+
+// freeChunks has the memory of chunks of maxChunk bytes that wait for their next use.
+var freeChunks = sync.Pool{New: func() any { return new([maxChunk]byte) }}
 
 // A buffer holds the newest frames of a stream, at a producer or at a consumer. Readers use
 // the bytes of frames without a lock, until they release the frames' chunk. The methods need
@@ -15,7 +20,6 @@ type buffer struct {
 	chunks []*chunk
 	first  uint64 // position of the oldest frame; later frames have the next positions
 	size   int    // bytes of the frames
-	free   [][]byte
 }
 
 type chunk struct {
@@ -47,23 +51,22 @@ func (b *buffer) last() uint64 {
 // are not in a frame yet move to it.
 func (b *buffer) grow(more int) *chunk {
 	var rest []byte
-	size := minChunk
+	size, frames := minChunk, 0
 	if n := len(b.chunks); n > 0 {
 		c := b.chunks[n-1]
 		if cap(c.data)-len(c.data) >= more {
 			return c
 		}
 		rest = c.data[c.end():]
-		size = min(2*cap(c.data), maxChunk)
+		size, frames = min(2*cap(c.data), maxChunk), len(c.ends)+1
 		if len(c.ends) == 0 {
 			b.chunks = b.chunks[:n-1]
 		}
 	}
 	size = max(size, len(rest)+more)
-	c := &chunk{first: b.last()}
-	if n := len(b.free); n > 0 && size <= maxChunk {
-		c.data = b.free[n-1]
-		b.free = b.free[:n-1]
+	c := &chunk{first: b.last(), ends: make([]int, 0, frames)}
+	if size == maxChunk {
+		c.data = freeChunks.Get().(*[maxChunk]byte)[:0]
 	} else {
 		c.data = make([]byte, 0, size)
 	}
@@ -126,8 +129,9 @@ func (b *buffer) release(c *chunk) {
 
 // recycle keeps the memory of a chunk that nobody needs.
 func (b *buffer) recycle(c *chunk) {
-	if c.dropped && c.readers == 0 && cap(c.data) == maxChunk && len(b.free) < maxFree {
-		b.free = append(b.free, c.data[:0])
+	if c.dropped && c.readers == 0 && cap(c.data) == maxChunk {
+		freeChunks.Put((*[maxChunk]byte)(c.data[:maxChunk]))
+		c.data = nil
 	}
 }
 

@@ -154,7 +154,9 @@ func encode[T any](v T) (b []byte, err error) {
 // decode returns a value that does not refer to b.
 func decode[T any](how func([]byte, any) error, b []byte) (v T, err error) {
 	if raw, ok := any(&v).(*[]byte); ok {
-		*raw = append(make([]byte, 0, len(b)), b...)
+		own := make([]byte, len(b)) // the compiler does not clear memory that a copy fills
+		copy(own, b)
+		*raw = own
 		return v, nil
 	}
 	return v, how(b, &v)
