@@ -38,8 +38,8 @@ var tableBuffers = sync.Pool{New: func() any {
 	return &[2][]byte{make([]byte, 0, tableBuffer), make([]byte, 0, tableBuffer)}
 }}
 
-// NewTableFile returns a writer for a table that a database will ingest. Finish syncs and closes the file.
-func NewTableFile(file vfs.File) objstorage.Writable {
+// newTableFile returns the file of a table. Finish syncs and closes the file.
+func newTableFile(file vfs.File) objstorage.Writable {
 	memory := tableBuffers.Get().(*[2][]byte)
 	return &tableFile{file: file, buf: memory[0][:0], other: memory[1], direct: setDirect(file, true)}
 }

@@ -21,7 +21,7 @@ func TestTableFile(t *testing.T) {
 			file, err := fs.Create(path, vfs.WriteCategoryUnspecified)
 			require.NoError(t, err)
 			var want []byte
-			table := NewTableFile(file)
+			table := newTableFile(file)
 			if table.(*tableFile).direct {
 				past++
 			}
