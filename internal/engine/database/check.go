@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"math/bits"
 	"slices"
+	"sync"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -96,17 +97,31 @@ func CheckTable(disk *FS, dir string, number uint64, tables func() ([]uint64, er
 
 // checkBlocks reads all blocks of a table, and closes it.
 func checkBlocks(f vfs.File) error {
-	readable, err := sstable.NewSimpleReadable(f)
+	table, err := openTable(f)
 	if err != nil {
-		return errors.Join(err, f.Close())
-	}
-	var opts pebble.Options
-	opts.EnsureDefaults()
-	table, err := sstable.NewReader(context.Background(), readable, opts.MakeReaderOptions())
-	if err != nil {
-		return errors.Join(err, readable.Close())
+		return err
 	}
 	return errors.Join(table.ValidateBlockChecksums(), table.Close())
+}
+
+// readerOptions are those of Pebble's databases.
+var readerOptions = sync.OnceValue(func() sstable.ReaderOptions {
+	var opts pebble.Options
+	opts.EnsureDefaults()
+	return opts.MakeReaderOptions()
+})
+
+// openTable returns a reader without a cache, whose Close closes f. After an error, f is closed.
+func openTable(f vfs.File) (*sstable.Reader, error) {
+	readable, err := sstable.NewSimpleReadable(f)
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	table, err := sstable.NewReader(context.Background(), readable, readerOptions())
+	if err != nil {
+		return nil, errors.Join(err, readable.Close())
+	}
+	return table, nil
 }
 
 // pacedFile calls a Pace after each read.

@@ -28,6 +28,7 @@ type store struct {
 	lock      *pebble.Lock
 	db        *pebble.DB
 	reclaimer *database.Reclaimer // of db
+	direct    direct              // reads the tables of db
 	onDamage  func(*DamageError)  // called for damage that Pebble finds in the background; may be nil
 
 	// shelf keeps the released blocks of a ledger in memory, by number, without copying
@@ -178,6 +179,7 @@ func (s *store) failed(err error) error {
 // locked unless close returns an error.
 func (s *store) close() error {
 	s.reclaimer.Stop()
+	s.direct.close()
 	var err error
 	if s.w.failure() == nil {
 		err = s.db.Flush()

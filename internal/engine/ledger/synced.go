@@ -170,7 +170,14 @@ func (l *Ledger) Block(number uint64) ([]byte, error) {
 // into buf, which may grow and can be reused. A ledger in memory returns its own
 // bytes and does not use buf.
 func (l *Ledger) Encoded(number uint64, buf *[]byte) ([]byte, error) {
-	return fetch(l, hasBlock(number), func(s *store) ([]byte, error) { return s.encoded(number, buf) })
+	return fetch(l, hasBlock(number), func(s *store) ([]byte, error) {
+		if s.shelf == nil {
+			if data := s.direct.read(s, l.cache.age(), number, buf); data != nil {
+				return data, nil
+			}
+		}
+		return s.encoded(number, buf)
+	})
 }
 
 func (s *store) encoded(number uint64, buf *[]byte) ([]byte, error) {
