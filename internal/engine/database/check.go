@@ -1,7 +1,6 @@
 package database
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -23,13 +22,6 @@ const largeBlock = 64 << 10
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// falseFooter is the end of a table in ingestedFormat whose version has one changed bit. Pebble would take the table for
-// one with columns, and panic. No database here writes that version, and no block ends so.
-var falseFooter = func() []byte {
-	magic, version := ingestedFormat.AsTuple()
-	return append(binary.LittleEndian.AppendUint32(nil, version^1), magic...)
-}()
-
 // checkedTable is a table whose large blocks are checked as they are read. When a checksum is wrong, Pebble looks for the
 // flipped bit, and computes the sum 327,680 times. That takes many seconds for a large block, at each read.
 type checkedTable struct{ vfs.File }
@@ -37,9 +29,6 @@ type checkedTable struct{ vfs.File }
 // ReadAt takes a large read for a block, which ends with its checksum. Pebble reads nothing else of that size from a table.
 func (f checkedTable) ReadAt(p []byte, off int64) (int, error) {
 	n, err := f.File.ReadAt(p, off)
-	if bytes.HasSuffix(p[:n], falseFooter) {
-		return 0, fmt.Errorf("%w: wrong version in the footer at offset %d", pebble.ErrCorruption, off)
-	}
 	if n < len(p) || n < largeBlock {
 		return n, err
 	}

@@ -65,7 +65,6 @@ func Explain(fs vfs.FS, dir string, err error) error {
 		return err
 	}
 	magic, known := pebble.FormatNewest.MaxTableFormat().AsTuple()
-	_, ingested := ingestedFormat.AsTuple()
 	for _, name := range names {
 		if path.Ext(name) != ".sst" {
 			continue
@@ -75,7 +74,7 @@ func Explain(fs vfs.FS, dir string, err error) error {
 			continue
 		}
 		stored := binary.LittleEndian.Uint32(end)
-		if stored > known && min(bits.OnesCount32(stored^known), bits.OnesCount32(stored^ingested)) > 1 { // one changed bit is damage
+		if stored > known && bits.OnesCount32(stored^known) > 1 { // one changed bit is damage
 			return &FormatError{Dir: dir, What: "table format", Stored: uint64(stored), Known: uint64(known)}
 		}
 	}
