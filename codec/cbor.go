@@ -66,39 +66,44 @@ func (r *cborReader) fail(err error) uint64 {
 	return 0
 }
 
-// head reads one head of the given major type and returns its number.
-func (r *cborReader) head(major byte) uint64 {
-	if len(r.rest) > 0 && r.rest[0]&0xe0 != major {
-		return r.fail(fmt.Errorf("byte %#x is not of CBOR major type %d", r.rest[0], major>>5))
-	}
-	return r.number()
-}
-
 // number reads one head of any major type and returns its number.
 func (r *cborReader) number() uint64 {
 	if len(r.rest) == 0 {
 		return r.fail(errShort)
 	}
-	info := r.rest[0] & 0x1f
-	if info < 24 {
-		r.rest = r.rest[1:]
-		return uint64(info)
-	}
-	if info > 27 {
-		return r.fail(fmt.Errorf("byte %#x is not allowed here", r.rest[0]))
-	}
-	width := 1 << (info - 24)
-	if len(r.rest) < 1+width {
+	return r.head(r.rest[0] & 0xe0)
+}
+
+// head reads one head of the given major type and returns its number.
+func (r *cborReader) head(major byte) uint64 {
+	if len(r.rest) == 0 {
 		return r.fail(errShort)
 	}
-	var n uint64
-	for _, c := range r.rest[1 : 1+width] {
-		n = n<<8 | uint64(c)
+	if r.rest[0]&0xe0 != major {
+		return r.fail(fmt.Errorf("byte %#x is not of CBOR major type %d", r.rest[0], major>>5))
 	}
-	if info == 24 && n < 24 || width > 1 && n>>(4*width) == 0 {
+	var n, least uint64
+	info, rest := r.rest[0]&0x1f, r.rest[1:]
+	switch {
+	case info < 24:
+		n = uint64(info)
+	case info == 24 && len(rest) >= 1:
+		n, least, rest = uint64(rest[0]), 24, rest[1:]
+	case info == 25 && len(rest) >= 2:
+		n, least, rest = uint64(binary.BigEndian.Uint16(rest)), 1<<8, rest[2:]
+	case info == 26 && len(rest) >= 4:
+		n, least, rest = uint64(binary.BigEndian.Uint32(rest)), 1<<16, rest[4:]
+	case info == 27 && len(rest) >= 8:
+		n, least, rest = binary.BigEndian.Uint64(rest), 1<<32, rest[8:]
+	case info > 27:
+		return r.fail(fmt.Errorf("byte %#x is not allowed here", r.rest[0]))
+	default:
+		return r.fail(errShort)
+	}
+	if n < least {
 		return r.fail(errNotShort)
 	}
-	r.rest = r.rest[1+width:]
+	r.rest = rest
 	return n
 }
 
