@@ -12,7 +12,8 @@ import (
 
 // commit has what a list of entries changes.
 type commit struct {
-	at       Position // after them
+	after    codec.Index // the index before them
+	at       Position    // after them
 	schemas  schemas
 	calendar Calendar
 	writes   []Write
@@ -59,7 +60,7 @@ func (s *State) Begin(now time.Time, entries []codec.Entry, out func(Outcome)) (
 	if c == nil {
 		c = &commit{}
 	}
-	c.now, c.out = now, out
+	c.after, c.now, c.out = s.at.Index, now, out
 	s.mu.Lock()
 	c.bulk = len(entries) >= BulkEntries && len(s.waits.all) == 0
 	s.mu.Unlock()
@@ -174,12 +175,13 @@ func (s *State) command(to *commit, e *codec.Entry, c codec.Command) {
 	if x.parse(c.Payload) != nil {
 		return // no member writes such an entry
 	}
-	o := Outcome{Session: c.Session, Seq: c.Seq, Index: e.Index, Version: s.at.Version + 1, Result: x.Result, Answer: x.Answer}
-	o.Skipped = x.On != [8]byte(s.at.Hash[:8])
+	skipped := x.On != [8]byte(s.at.Hash[:8])
 	if s.Reports == nil || s.Reports(c.Session) {
-		to.results = append(to.results, o)
+		to.results = append(to.results, Outcome{
+			Session: c.Session, Seq: c.Seq, Index: e.Index, Version: s.at.Version + 1, Result: x.Result, Answer: x.Answer, Skipped: skipped,
+		})
 	}
-	if o.Skipped {
+	if skipped {
 		return
 	}
 	s.forecast.advance(&s.at.Hash, e)
@@ -201,8 +203,10 @@ func (s *State) command(to *commit, e *codec.Entry, c codec.Command) {
 		to.changes = append(to.changes, change)
 	}
 	if session := s.sessions[c.Session]; session != nil {
+		if session.last <= to.after {
+			s.touched[c.Session] = session
+		}
 		session.last = e.Index
 		session.end(c.Seq, c.Low)
-		s.touched[c.Session] = session
 	}
 }

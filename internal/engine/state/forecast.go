@@ -21,6 +21,7 @@ type forecast struct {
 	first codec.Index  // of the entry of steps[0]
 	steps []step
 	buf   []byte
+	sink  byte // see warm
 }
 
 // step has the running hash before and after an entry.
@@ -94,9 +95,22 @@ func (f *forecast) prepare(at *Position, entries []codec.Entry) (n int) {
 	}
 	if len(chains) >= minChains {
 		f.steps = append(f.steps, make([]step, n)...)
+		f.warm(entries[:n])
 		f.run(chains, entries)
 	}
 	return n
+}
+
+// warm brings short entries into the cache. The processor reads ahead in this loop, but not when run jumps between blocks.
+func (f *forecast) warm(entries []codec.Entry) {
+	const cacheLine = 64
+	sum := f.sink
+	for i := range entries {
+		for data, at := entries[i].Data, 0; at < min(len(data), lanes.MaxEntry); at += cacheLine {
+			sum += data[at]
+		}
+	}
+	f.sink = sum
 }
 
 // run computes the steps of the chains, with one entry of each at a time.

@@ -142,3 +142,45 @@ func TestDigestsOutliveARestart(t *testing.T) {
 	require.NoError(t, s.Close())
 	require.Nil(t, s.Digests(0))
 }
+
+// discard is a Store that keeps nothing.
+type discard struct{ Memory }
+
+func (*discard) Commit([]Write) error { return nil }
+
+// BenchmarkCatchUp applies entries in chunks, without a store.
+func BenchmarkCatchUp(b *testing.B) {
+	const chunk = 8 * groupEntries
+	var chain Chain
+	entries := []codec.Entry{{Index: 1, Term: 1, Kind: codec.KindCommand, Data: codec.AppendCommand(nil, codec.Command{Payload: make([]byte, codec.OpenNonce)})}}
+	for i := uint64(1); i < 8*chunk; i++ {
+		data := chain.Set(nil, codec.Command{Session: 1, Seq: i, Low: max(i, 64) - 63}, Prefix("bench", "rows")+"12345678", make([]byte, 128))
+		entries = append(entries, codec.Entry{Index: codec.Index(i + 1), Term: 1, Kind: codec.KindCommand, Data: data})
+	}
+	for block := range slices.Chunk(entries, codec.BlockEntries) { // as they arrive: the data of a block lie together
+		data := make([]byte, 0, 24<<10)
+		for i := range block {
+			data = append(data, block[i].Data...)
+			block[i].Data = data[len(data)-len(block[i].Data):]
+		}
+	}
+	member, err := Open(&Memory{})
+	require.NoError(b, err)
+	require.NoError(b, member.Apply(time.Time{}, entries, nil))
+	for _, guesses := range []int{0, len(entries) / groupEntries} {
+		b.Run(fmt.Sprint("guesses=", guesses), func(b *testing.B) {
+			for b.Loop() {
+				s, err := Open(&discard{})
+				require.NoError(b, err)
+				s.Reports = func(codec.SessionID) bool { return false }
+				for group := range uint64(guesses) {
+					s.Guess(group, member.Digests(group))
+				}
+				for part := range slices.Chunk(entries, chunk) {
+					require.NoError(b, s.Apply(time.Time{}, part, nil))
+				}
+			}
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*len(entries)), "ns/entry")
+		})
+	}
+}
