@@ -44,6 +44,7 @@ type replayer struct {
 
 	execution   execution
 	checkpoints checkpoints
+	gather      gather
 	pruner      pruner
 	reclaim     reclaim
 	mend        rowsMend
@@ -56,6 +57,7 @@ func newReplayer(a *Actor, env actor.Env, cfg Config) *replayer {
 	r.checkpoints = checkpoints{
 		env: &r.Env, state: cfg.State, provider: &cfg.Provider.Address, offered: cfg.Provider.Checkpoint, changed: r.publish, least: cfg.Prepare,
 	}
+	r.gather = gather{replay: r}
 	r.pruner = pruner{replay: r, keep: cfg.KeepLog}
 	r.reclaim = reclaim{replay: r}
 	r.mend = rowsMend{
@@ -90,8 +92,10 @@ func (r *replayer) Receive(m any) {
 		r.prepare()
 	case committed:
 		r.committed(m)
+	case Expect:
+		r.gather.more = true
 	case Advance:
-		r.target = max(r.target, m.To)
+		r.target, r.gather.more = max(r.target, m.To), m.More
 		r.continueReplay()
 	case Wait:
 		r.wait(m)
@@ -153,7 +157,7 @@ func (r *replayer) continueReplay() {
 	}
 	if len(r.ahead) == 0 || r.ahead[0].entries[0].Index > next {
 		r.read(next)
-	} else if !r.taking {
+	} else if !r.taking && !r.gather.hold() {
 		r.taking = true
 		r.Post(func() {
 			r.taking = false
