@@ -17,7 +17,7 @@ import (
 
 // readsDirectly reports whether a block is read past the database.
 func readsDirectly(l *Ledger, number uint64) bool {
-	return l.store.direct.read(l.store, l.cache.age(), number, new([]byte)) != nil
+	return l.direct.read(l.store, l.cache.age(), number, new([]byte)) != nil
 }
 
 // Peers get the blocks of the present log, although the tables still have dropped ones with the same numbers.
@@ -92,9 +92,9 @@ func TestDirectOfSealed(t *testing.T) {
 		require.NoError(t, l.store.db.Flush())
 		time.Sleep(directTime) // in a bubble
 		synctest.Wait()
-		require.Nil(t, l.store.direct.tables)
+		require.Nil(t, l.direct.tables)
 		for n, want := range encode(t, cut(entries(1, 10, 1))) {
-			require.Equal(t, want, l.store.direct.read(l.store, l.cache.age(), uint64(n), new([]byte)))
+			require.Equal(t, want, l.direct.read(l.store, l.cache.age(), uint64(n), new([]byte)))
 		}
 	})
 }

@@ -96,10 +96,11 @@ func (o *Options) complete() error {
 // may change them.
 type Ledger struct {
 	// Set once.
-	opts  Options
-	store *store
-	cache blockCache
-	space space
+	opts   Options
+	store  *store
+	cache  blockCache
+	direct direct
+	space  space
 
 	// life is held for reading by every use of the store, and for writing by Close.
 	life   sync.RWMutex
@@ -199,6 +200,7 @@ func (l *Ledger) Close() error {
 		_ = m.discard() // the next Open deletes what is left
 		m.mu.Unlock()
 	}
+	l.direct.close()
 	if err := l.store.close(); err != nil {
 		return err
 	}

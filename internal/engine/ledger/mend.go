@@ -190,7 +190,7 @@ func (m *Mend) Finish() error {
 		return err
 	}
 	s.reclaimer.Stop()
-	s.direct.close()
+	l.direct.close()
 	_ = errors.Join(s.db.Close(), s.receipts.close()) // the new database has all of it
 	if err = s.exchange(); err == nil {
 		err = s.openDB(false)

@@ -28,7 +28,6 @@ type store struct {
 	lock      *pebble.Lock
 	db        *pebble.DB
 	reclaimer *database.Reclaimer // of db
-	direct    direct              // reads the tables of db
 	onDamage  func(*DamageError)  // called for damage that Pebble finds in the background; may be nil
 
 	// shelf keeps the released blocks of a ledger in memory, by number, without copying
@@ -179,7 +178,6 @@ func (s *store) failed(err error) error {
 // locked unless close returns an error.
 func (s *store) close() error {
 	s.reclaimer.Stop()
-	s.direct.close()
 	var err error
 	if s.w.failure() == nil {
 		err = s.db.Flush()

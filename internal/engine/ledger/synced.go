@@ -172,7 +172,7 @@ func (l *Ledger) Block(number uint64) ([]byte, error) {
 func (l *Ledger) Encoded(number uint64, buf *[]byte) ([]byte, error) {
 	return fetch(l, hasBlock(number), func(s *store) ([]byte, error) {
 		if s.shelf == nil {
-			if data := s.direct.read(s, l.cache.age(), number, buf); data != nil {
+			if data := l.direct.read(s, l.cache.age(), number, buf); data != nil {
 				return data, nil
 			}
 		}
