@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -21,7 +22,8 @@ type WriteConfig struct {
 	Voters  int
 	Writers int
 	Seconds float64
-	Any     bool // spread the writers over all members; otherwise all use the leader
+	Any     bool   // spread the writers over all members; otherwise all use the leader
+	Profile string // directory for CPU profiles of the voters; it is created if it is missing; empty: none
 
 	Stage
 }
@@ -57,6 +59,8 @@ type WriteResult struct {
 	Ratio     float64 `json:"ratio"`       // writes divided by syncs
 	P50MS     float64 `json:"p50_ms"`
 	P99MS     float64 `json:"p99_ms"`
+
+	CPUMicros []float64 `json:"cpu_us_per_write"` // processor time of each voter, first the leader's
 }
 
 // Write measures writes. When it returns, all processes have ended and their files are
@@ -75,18 +79,42 @@ func Write(ctx context.Context, cfg WriteConfig) (r WriteResult, err error) {
 	if err != nil {
 		return r, err
 	}
+	writing := voters[:1]
 	if cfg.Any {
-		voters = voters[max(len(voters)-cfg.Writers, 0):] // the leader gets the fewest writers
-	} else {
-		voters = voters[:1]
+		writing = voters[max(len(voters)-cfg.Writers, 0):] // the leader gets the fewest writers
+	}
+	if err := cfg.profile(s, voters); err != nil {
+		return r, err
 	}
 	cfg.Say("%d writers for %v s", cfg.Writers, cfg.Seconds)
 	before, err1 := syncRates(s.Dir)
-	took, err2 := stage.All[[]float64](s, voters, "load", func(i int) any {
-		return loadArgs{Writers: (cfg.Writers + i) / len(voters), Seconds: cfg.Seconds}
+	cpuBefore, err2 := stage.All[float64](s, voters, "cpu", stage.Same(none{}))
+	took, err3 := stage.All[[]float64](s, writing, "load", func(i int) any {
+		return loadArgs{Writers: (cfg.Writers + i) / len(writing), Seconds: cfg.Seconds}
 	})
-	after, err3 := syncRates(s.Dir)
-	return cfg.result(slices.Concat(took...), append(before, after...)), errors.Join(err1, err2, err3)
+	cpuAfter, err4 := stage.All[float64](s, voters, "cpu", stage.Same(none{}))
+	_, err5 := stage.All[none](s, voters, "profile", stage.Same(""))
+	after, err6 := syncRates(s.Dir)
+	if err := errors.Join(err1, err2, err3, err4, err5, err6); err != nil {
+		return r, err
+	}
+	r = cfg.result(slices.Concat(took...), append(before, after...))
+	for i := range voters {
+		r.CPUMicros = append(r.CPUMicros, 1e6*(cpuAfter[i]-cpuBefore[i])/float64(max(r.Writes, 1)))
+	}
+	return r, nil
+}
+
+// profile starts the voters' profiles, if they are wanted. The first is the leader's.
+func (c WriteConfig) profile(s *stage.Stage, voters []*stage.Process) error {
+	if c.Profile == "" {
+		return nil
+	}
+	if err := os.MkdirAll(c.Profile, 0o755); err != nil {
+		return fmt.Errorf("profiles: %w", err)
+	}
+	_, err := stage.All[none](s, voters, "profile", func(i int) any { return filepath.Join(c.Profile, fmt.Sprintf("voter%d.pprof", i+1)) })
+	return err
 }
 
 // startVoters starts a group, and returns its members and their addresses. The first member leads.
@@ -167,5 +195,6 @@ func (r WriteResult) Table(to io.Writer) error {
 	row("syncs", "%.0f/s\tof the disk alone", r.SyncsPer)
 	row("ratio", "%.2f", r.Ratio)
 	row("latency", "p50 %.2f ms\tp99 %.2f ms", r.P50MS, r.P99MS)
+	row("processors", "%.0f µs\tfor a write at each voter, first the leader", r.CPUMicros)
 	return w.Flush()
 }

@@ -122,6 +122,7 @@ sync it.`,
 	fl.IntVar(&cfg.Writers, "writers", 16, "`number` of writers")
 	fl.Float64Var(&cfg.Seconds, "seconds", 5, "`seconds` to write for")
 	fl.StringVar(&via, "via", "leader", "the `member` to write through: leader, or any, which uses all in turn")
+	fl.StringVar(&cfg.Profile, "profile", "", "`directory` for CPU profiles of the voters; voter1 is the leader")
 	return a.stageFlags(cmd, &cfg.Stage)
 }
 
