@@ -29,13 +29,14 @@ type raftActor struct {
 	cfg    Config
 	shared *Actor
 
-	phase     phase
-	seen      seen
-	stated    codec.Configuration        // by a peer, to a node that has no configuration of its own yet
-	working   bool                       // a work is in the mailbox
-	notifying bool                       // the timer of notifySoon runs
-	refusedAt time.Time                  // when a refused message was last logged
-	flushes   []func(codec.Index, error) // wait for replay.Flushed, in order
+	phase      phase
+	seen       seen
+	stated     codec.Configuration        // by a peer, to a node that has no configuration of its own yet
+	working    bool                       // a work is in the mailbox
+	reviewing  bool                       // the timer of reviewSoon runs
+	stopNotify func()                     // stops the timer of notifySoon; nil: none runs
+	refusedAt  time.Time                  // when a refused message was last logged
+	flushes    []func(codec.Index, error) // wait for replay.Flushed, in order
 
 	founder   founder
 	sync      syncTrigger
@@ -176,6 +177,7 @@ func (r *raftActor) receiveWithRaft(m any) (mayHaveWork bool) {
 		r.working = false
 		if mayHaveWork, err = r.driver.Work(); err == nil {
 			r.notifySoon()
+			r.reviewSoon()
 			return mayHaveWork
 		}
 	case actor.Stopping:
@@ -188,15 +190,29 @@ func (r *raftActor) receiveWithRaft(m any) (mayHaveWork bool) {
 	return err == nil
 }
 
-// notifySoon lets the driver send its notices after noticeDelay at the latest.
+// notifySoon lets the driver send its notices after noticeDelay, unless appends replace them first.
 func (r *raftActor) notifySoon() {
-	if r.notifying || !r.driver.HasNotices() {
+	switch waiting := r.driver.HasNotices(); {
+	case waiting && r.stopNotify == nil:
+		r.stopNotify = r.After(noticeDelay, func() {
+			r.stopNotify = nil
+			r.driver.Notify()
+		})
+	case !waiting && r.stopNotify != nil:
+		r.stopNotify()
+		r.stopNotify = nil
+	}
+}
+
+// reviewSoon lets a busy leader review which voters its quorum needs.
+func (r *raftActor) reviewSoon() {
+	if r.reviewing || !r.core.WantsReview() {
 		return
 	}
-	r.notifying = true
-	r.After(noticeDelay, func() {
-		r.notifying = false
-		r.driver.Notify()
+	r.reviewing = true
+	r.After(consensus.ReviewEvery, func() {
+		r.reviewing = false
+		r.core.Review()
 	})
 }
 

@@ -49,11 +49,12 @@ type Core struct {
 	replaced  []codec.PeerID       // see Replaced
 	ranks     map[codec.PeerID]int // see Prefer
 	// seenAt has the tick of each member's last Progress. Unlike leadership, it lasts when the leader changes.
-	seenAt  map[codec.RaftID]uint64
-	former  map[codec.RaftID]former // the removals in members that this Core has applied in a restricted group
-	roster  roster
-	timer   timer
-	heardAt uint64 // tick of the last message from lead, or in which lead became known
+	seenAt    map[codec.RaftID]uint64
+	former    map[codec.RaftID]former // the removals in members that this Core has applied in a restricted group
+	roster    roster
+	timer     timer
+	challenge challenge
+	heardAt   uint64 // tick of the last message from lead, or in which lead became known
 	leadership
 }
 
@@ -167,6 +168,7 @@ func (c *Core) Tick() {
 		c.drain()
 		c.observe()
 		c.campaignAlone()
+		c.answerChallenge()
 		return c.steward()
 	})
 }
@@ -235,6 +237,10 @@ func (c *Core) receive(from codec.RaftID, m *raftpb.Message) error {
 		if c.replaying() {
 			return nil // a replaying member never takes leadership
 		}
+	case raftpb.MsgAppResp:
+		c.acknowledged(from, m)
+	case raftpb.MsgPreVote:
+		defer c.challenged(from, m)
 	case raftpb.MsgApp:
 		if c.exhausted && c.needsRoom(m) {
 			if c.allowed <= 0 {

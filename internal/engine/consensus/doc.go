@@ -27,6 +27,7 @@
 //   - The election timeout follows the links, and an append that is still arriving counts as a heartbeat.
 //   - Reads share heartbeat rounds.
 //   - Followers learn of a commit with the next entries, if these come soon. Otherwise the caller must call Driver.Notify.
+//   - A leader delays the appends to voters that its quorum does not need only if the caller calls Core.Review.
 //   - In a large group, the leader joins its appends to observers, so that their number does not slow down writes.
 //
 // The library runs with AsyncStorageWrites, and the Core acts as its two storage

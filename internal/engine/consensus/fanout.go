@@ -16,8 +16,10 @@ import (
 const (
 	// appendsPerTick is the number of appends to observers that a leader of a large group sends without a delay.
 	appendsPerTick = 20
-	// awaitTime is how long a member gets its appends without a delay after it has asked for a write or strong read.
+	// awaitTime is how long an observer skips the line after it has asked for a write or strong read.
 	awaitTime = 10 * time.Second
+	// promptTime is how long such a member is also spared the short delays: those of notices, and those of spare voters.
+	promptTime = 300 * time.Millisecond
 	// entryOverhead bounds the encoding of an entry without its data, in bytes.
 	entryOverhead = 32
 
@@ -71,13 +73,20 @@ func (c *Core) sendAppend(b *batch, m *raftpb.Message) {
 	p := c.peers[to]
 	switch {
 	case p == nil:
-	case p.delayed != nil && p.delayed.join(m):
-		return
 	case p.delayed != nil:
-		c.replicate(b, p.delayed.Message)
-		p.delayed = delay(m) // it has the same place in the line
+		if !p.delayed.join(m) {
+			c.replicate(b, p.delayed.Message)
+			p.delayed = delay(m) // it has the same place in the line
+		}
+		if len(m.GetEntries()) > 0 && !c.crowds(to) && !c.spare(to) {
+			c.release(p)
+		}
 		return
-	case p.match == 0 || !c.crowds(to) || c.awaits(to):
+	case p.match == 0:
+	case c.spare(to):
+		p.delayed = delay(m)
+		return
+	case !c.crowds(to) || c.asked(to, awaitTime):
 	case c.fanout.sent < appendsPerTick:
 		c.fanout.sent++
 	default:
@@ -122,10 +131,10 @@ func (c *Core) Awaits(peer codec.PeerID) {
 	}
 }
 
-// awaits reports whether a member has lately asked for a write or a strong read.
-func (c *Core) awaits(id codec.RaftID) bool {
+// asked reports whether a member has lately asked for a write or a strong read.
+func (c *Core) asked(id codec.RaftID, within time.Duration) bool {
 	p := c.peers[id]
-	return p != nil && p.askedAt != 0 && c.now-p.askedAt < c.cfg.ticks(awaitTime)
+	return p != nil && p.askedAt != 0 && c.now-p.askedAt < c.cfg.ticks(within)
 }
 
 // beats reports whether a heartbeat to a member is due.

@@ -39,6 +39,7 @@ type leadership struct {
 	expelled      map[codec.PeerID]uint64 // the tick until which a peer is removed under all its ids
 	waiting       []waiting
 	fanout        fanout
+	spares        spares
 }
 
 // peer is the leader's state of a member, beside the library's Progress.

@@ -39,8 +39,13 @@ func live(t *testing.T, seed uint64) {
 	w.join(3, codec.RoleStandby)
 	for range w.between(50, 400) {
 		w.step()
+		if seed%3 == 0 {
+			w.review()
+		}
 		w.check()
 	}
+	w.review()
+	w.review()
 	w.heal()
 }
 

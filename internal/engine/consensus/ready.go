@@ -193,7 +193,7 @@ func (c *Core) replicate(b *batch, m *raftpb.Message) {
 	}
 	empty := m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0
 	changing := c.applied < c.pendingConfig // a removed member must learn of the commit while the leader still knows its peer
-	out.Notice = empty && !changing && !c.awaits(out.To)
+	out.Notice = empty && !changing && !c.asked(out.To, promptTime)
 	b.Now = append(b.Now, out)
 }
 

@@ -1,0 +1,83 @@
+package consensus
+
+import (
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/logmesh/logmesh/codec"
+)
+
+// An append costs a voter a frame, a sync and an answer, however few entries it has. While commits follow each other
+// quickly, the leader joins the appends to the spare voters: those that the quorum does not need. To Raft this is a delay
+// in the network.
+//
+// A race tells which voters are needed: all get the same append, and the first to acknowledge it win. A race begins after some
+// reviews, and brings the spare voters up to date.
+
+// ReviewEvery is the time between two calls of Core.Review. A group whose commits take longer has no spare voters.
+const ReviewEvery = 4 * time.Millisecond
+
+// raceEvery is the number of reviews from one race to the next. An append to a spare voter waits for one more at most.
+const raceEvery = 4
+
+// spares is a leader's knowledge of the voters that its quorum needs.
+type spares struct {
+	reviewed codec.Index    // end of the log at the last review
+	streak   int            // reviews in a row that found a new entry committed
+	race     codec.Index    // the first voters to acknowledge this entry are needed
+	needed   []codec.RaftID // without the leader
+}
+
+// WantsReview reports whether Review must be called after ReviewEvery.
+func (c *Core) WantsReview() bool {
+	return c.leading() && (c.spares.streak > 0 || c.members.Voters() > 2 && c.last() > c.spares.reviewed)
+}
+
+// Review ends the delays unless an entry was both appended and committed since the last review. So a needed voter that
+// fails or stalls holds up a commit for two reviews at most.
+func (c *Core) Review() {
+	if !c.leading() {
+		return
+	}
+	s := &c.spares
+	quick := c.commit > s.reviewed
+	s.reviewed = c.last()
+	switch {
+	case quick:
+		if s.streak++; s.streak%raceEvery == 1 {
+			s.race, s.needed = s.reviewed+1, s.needed[:0]
+		}
+	case s.streak > 0:
+		s.streak = 0
+		for _, m := range c.members.Members {
+			if !c.crowds(m.RaftID) {
+				c.release(c.peers[m.RaftID])
+			}
+		}
+	}
+}
+
+// acknowledged enters a member's answer to an append into the race.
+func (c *Core) acknowledged(from codec.RaftID, m *raftpb.Message) {
+	s := &c.spares
+	if s.streak == 0 || c.raceEnded() || m.GetReject() || codec.Term(m.GetTerm()) != c.term || codec.Index(m.GetIndex()) < s.race {
+		return
+	}
+	if member, _ := c.members.Member(from); member.Role == codec.RoleVoter && !slices.Contains(s.needed, from) {
+		s.needed = append(s.needed, from)
+	}
+}
+
+func (c *Core) raceEnded() bool { return len(c.spares.needed)+1 >= c.members.Quorum() }
+
+// spare reports whether the appends to a member may wait. They never wait for one that has clients, or while the
+// configuration or the leader changes.
+func (c *Core) spare(id codec.RaftID) bool {
+	if c.spares.streak == 0 || !c.raceEnded() || slices.Contains(c.spares.needed, id) {
+		return false
+	}
+	m, _ := c.members.Member(id)
+	return m.Role == codec.RoleVoter && !c.asked(id, promptTime) && c.applied >= c.pendingConfig && !c.transferring()
+}
