@@ -51,6 +51,7 @@ func (r *raftActor) execute(m replay.Execute) {
 		return
 	}
 	r.core.Awaits(m.Peer)
+	m.Near = r.placer.near
 	r.cfg.Replay.Send(m)
 }
 

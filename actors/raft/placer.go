@@ -13,6 +13,7 @@ const (
 	placeEvery = 500 * time.Millisecond // the interval between two steps of the policy
 	resignTime = 3 * time.Second        // how long the reports of a leader say that it has resigned
 	slowMemory = time.Minute            // how long a voter is unfit after a slow sync
+	nearTrip   = time.Millisecond       // see placer.near
 )
 
 // placer carries out the placement.Policy. It gathers the facts from the members' reports, adds this node's facts to its own
@@ -27,6 +28,7 @@ type placer struct {
 	policy     placement.Policy
 	steppedAt  time.Time
 	own        placement.Voter // as this node reports itself
+	near       bool            // its shortest round trip to a majority is nearTrip at most
 	explained  time.Time       // end of the last wait that was logged
 	resignedAt time.Time
 	successor  codec.RaftID // of that resignation, if the policy chose it; else 0
@@ -101,6 +103,7 @@ func (p *placer) voters(now time.Time, config codec.Configuration) (voters []pla
 	}
 	self := p.own
 	self.Majority = placement.Majority(shortest, config.Quorum())
+	p.near = config.Quorum() == 1 || self.Majority > 0 && self.Majority <= nearTrip
 	return append(voters, self)
 }
 

@@ -26,6 +26,7 @@ type (
 		Commands [][]byte
 		Reply    func(codec.Answer)
 		Full     string // names the full disks, see triage; empty: the group has room
+		Near     bool   // a majority of the voters is so near that a batch may wait for the last one; see state.Rounds
 
 		at   time.Time // when it came
 		size int       // of the commands, in bytes
@@ -83,7 +84,11 @@ type execution struct {
 	left      *state.Batch // the last one, if it has left requests
 	expiry    time.Time    // when replay looks for expired rows; zero: never
 	stopTimer func()       // for expiry; may be nil
-	ended     bool         // see end
+	rounds    state.Rounds
+	load      state.Load // of queue
+	near      bool       // see Execute.Near
+	stopWait  func()     // stops the timer of wait; nil: none runs
+	ended     bool       // see end
 }
 
 // end forgets the requests for good.
@@ -95,6 +100,7 @@ func (x *execution) end() {
 func (x *execution) leads(m Leads) {
 	x.executor.Clocks(m.Clocks)
 	x.executor.Lead(m.Term, m.After)
+	x.rounds, x.load = state.Rounds{}, state.Load{}
 	x.queue, x.early, x.left = nil, nil, nil // clients repeat their requests when the leader changes
 	x.triage.end()
 }
@@ -123,15 +129,15 @@ func (x *execution) execute(m Execute) {
 		m.size += len(command)
 	}
 	x.queue = append(x.queue, m)
+	x.load.Requests, x.load.Bytes, x.near = x.load.Requests+len(m.Commands), x.load.Bytes+m.size, m.Near
 	x.work()
 }
 
 // queued returns the size of the proposals that wait, in bytes.
-func (x *execution) queued() (size int) {
-	for _, list := range [][]Execute{x.queue, x.early} {
-		for i := range list {
-			size += list[i].size
-		}
+func (x *execution) queued() int {
+	size := x.load.Bytes
+	for i := range x.early {
+		size += x.early[i].size
 	}
 	return size
 }
@@ -146,6 +152,9 @@ func (x *execution) work() {
 		return
 	}
 	now := x.env.Sched.Now()
+	if x.executor.Idle() {
+		x.rounds.Ended(now, x.load)
+	}
 	due, expires := x.executor.Due(now)
 	if expires && due == 0 && x.env.Ledger.Left(now) <= 0 { // the log has no room to delete them
 		due = roomRetry
@@ -154,6 +163,9 @@ func (x *execution) work() {
 	idle := len(x.queue)+len(x.early)+len(x.triage.waiting) == 0 && x.left == nil
 	if idle && (!expires || due > 0) {
 		x.arm(now, due, expires)
+		return
+	}
+	if x.waits(now) {
 		return
 	}
 	b, err := x.executor.Begin(now)
@@ -175,6 +187,20 @@ func (x *execution) work() {
 	x.start(b)
 }
 
+// waits reports whether the next batch should wait for more requests. If so, it makes sure that work is called again in time.
+func (x *execution) waits(now time.Time) bool {
+	if x.stopWait != nil {
+		x.stopWait()
+		x.stopWait = nil
+	}
+	d := x.rounds.Wait(now, x.load)
+	if d == 0 || !x.near || x.left != nil || len(x.queue) == 0 {
+		return false
+	}
+	x.stopWait = x.env.After(d, x.work)
+	return true
+}
+
 // fill adds the proposals that wait. If the client session of a proposal is not applied
 // yet, the proposal waits as long as its client does.
 func (x *execution) fill(b *state.Batch, now time.Time) {
@@ -191,6 +217,7 @@ func (x *execution) fill(b *state.Batch, now time.Time) {
 	n := 0
 	for ; n < len(x.queue) && !b.Full(); n++ {
 		add(x.queue[n])
+		x.load.Requests, x.load.Bytes = x.load.Requests-len(x.queue[n].Commands), x.load.Bytes-x.queue[n].size
 	}
 	clear(x.queue[:n])
 	x.queue = x.queue[n:]
@@ -238,6 +265,7 @@ func (x *execution) executed(b *state.Batch) {
 	commands, valid := x.executor.End(b)
 	x.triage.executed(b, valid, x.env.Self)
 	if len(commands) > 0 {
+		x.rounds.Began(x.env.Sched.Now(), len(commands))
 		x.raft.Send(Proposal{Term: x.executor.Term(), Commands: commands, batch: b})
 	}
 	if b.Remaining() > 0 && valid {

@@ -135,7 +135,8 @@ func (x *Executor) Applied() {
 // returns false if the client has to send the proposal again: the client may know a session
 // that this node has not applied yet.
 func (x *Executor) Add(b *Batch, from codec.PeerID, commands [][]byte) bool {
-	jobs, size := make([]job, 0, len(commands)), 0
+	var owned *session // the last one that from was found to own
+	jobs, size := slices.Grow(b.jobs, len(commands)), 0
 	for _, data := range commands {
 		c, err := codec.DecodeCommand(data)
 		if err != nil || c.Session == GroupSession {
@@ -146,8 +147,10 @@ func (x *Executor) Add(b *Batch, from codec.PeerID, commands [][]byte) bool {
 		case c.Opens() || s == nil && codec.Index(c.Session) <= x.state.at.Index:
 		case s == nil:
 			return false
-		case s.ended(c.Seq) || c.Seq-c.Low >= Window || !Owns(from, s.nonce):
+		case s.ended(c.Seq) || c.Seq-c.Low >= Window || s != owned && !Owns(from, s.nonce):
 			continue
+		default:
+			owned = s
 		}
 		if x.open[request{c.Session, c.Seq}] {
 			continue
@@ -158,12 +161,12 @@ func (x *Executor) Add(b *Batch, from codec.PeerID, commands [][]byte) bool {
 		size += len(data)
 		jobs = append(jobs, job{command: c, from: from, expired: s == nil})
 	}
-	for _, j := range jobs {
+	for _, j := range jobs[len(b.jobs):] {
 		if !j.command.Opens() {
 			x.open[request{j.command.Session, j.command.Seq}] = true
 		}
 	}
-	b.jobs = append(b.jobs, jobs...)
+	b.jobs = jobs
 	b.size += size
 	return true
 }
@@ -188,6 +191,7 @@ func (x *Executor) Begin(local time.Time) (*Batch, error) {
 		reserved: x.reserved, jobs: x.reserved.unblock(now),
 		base: x.hash, hash: x.hash, version: x.version, expiry: x.expiry, sweep: x.sweep, schemas: view.schemas, calendar: x.calendar,
 	}
+	b.changes = make([]change, 0, 2*len(x.pending))
 	for i := range x.pending {
 		b.changes = append(b.changes, x.pending[i].change)
 		b.schemas.ahead(&x.pending[i].change)
@@ -280,3 +284,6 @@ func (x *Executor) Refused(b *Batch) {
 		x.add(p)
 	}
 }
+
+// Idle reports whether all entries of the executor were applied or given up.
+func (x *Executor) Idle() bool { return len(x.pending) == 0 }
