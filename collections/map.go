@@ -39,7 +39,7 @@ func mapAt[K comparable, V any](t table, part byte) *Map[K, V] {
 }
 
 func appendKey[K comparable](prefix string, k K) string {
-	b := make([]byte, 0, len(prefix)+32)
+	b := make([]byte, 0, 128) // a constant size keeps it on the stack
 	return string(state.AppendKey(append(b, prefix...), reflect.ValueOf(&k).Elem()))
 }
 

@@ -265,7 +265,9 @@ func (x *execution) executed(b *state.Batch) {
 	commands, valid := x.executor.End(b)
 	x.triage.executed(b, valid, x.env.Self)
 	if len(commands) > 0 {
-		x.rounds.Began(x.env.Sched.Now(), len(commands))
+		if !x.executor.Idle() { // otherwise the batch has only opened sessions
+			x.rounds.Began(x.env.Sched.Now(), len(commands))
+		}
 		x.raft.Send(Proposal{Term: x.executor.Term(), Commands: commands, batch: b})
 	}
 	if b.Remaining() > 0 && valid {

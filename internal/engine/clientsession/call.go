@@ -87,7 +87,7 @@ func (c *Client) withReason(err error) error {
 func (c *Client) Abandon(call *Call) (maybe bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if call.late && c.pending[call.seq] == call && call.uncertain() {
+	if call.late && c.call(call.seq) == call && call.uncertain() {
 		return true
 	}
 	if c.remove(call) {

@@ -10,6 +10,7 @@ import (
 	"bytes"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -71,10 +72,9 @@ type Client struct {
 	mu      sync.Mutex
 	opening *[codec.OpenNonce]byte // nonce of the session that is being opened
 	openAt  time.Time              // when the opening was last proposed
-	next    uint64                 // sequence number of the next command
 	low     uint64                 // the lowest number without an answer
 	queue   []*Call                // commands without a number
-	pending map[uint64]*Call
+	pending []*Call // by number, from low on; nil: it has ended
 	size    int   // bytes of the pending commands
 	full    error // the leader's last answer about its disk; nil: it takes commands
 	single  bool  // disks are full, so the leader takes or refuses one command at a time
@@ -88,7 +88,7 @@ type Client struct {
 
 // New returns a client without a session. It opens one for its first command.
 func New(cfg Config) *Client {
-	return &Client{cfg: cfg, window: memory.Fit(sessionBytes), next: 1, low: 1, pending: map[uint64]*Call{}, flights: flights{pace: Pace{Limit: cfg.Overlap}}}
+	return &Client{cfg: cfg, window: memory.Fit(sessionBytes), low: 1, flights: flights{pace: Pace{Limit: cfg.Overlap}}}
 }
 
 // add queues a command.
@@ -117,16 +117,24 @@ func (c *Client) end(call *Call, o state.Outcome) {
 	call.then(o)
 }
 
+// call returns the pending call with a sequence number, or nil.
+func (c *Client) call(seq uint64) *Call {
+	if seq < c.low || seq-c.low >= uint64(len(c.pending)) {
+		return nil
+	}
+	return c.pending[seq-c.low]
+}
+
 // remove removes a numbered call and moves the low-water mark. It returns false if the call
 // was not there.
 func (c *Client) remove(call *Call) bool {
-	if call.seq == 0 || c.pending[call.seq] != call { // a later session may have given its number to another call
+	if c.call(call.seq) != call { // a later session may have given its number to another call
 		return false
 	}
-	delete(c.pending, call.seq)
+	c.pending[call.seq-c.low] = nil
 	c.size -= len(call.command)
-	for c.low < c.next && c.pending[c.low] == nil {
-		c.low++
+	for len(c.pending) > 0 && c.pending[0] == nil {
+		c.pending, c.low = c.pending[1:], c.low+1
 	}
 	if len(c.queue) > 0 { // the window may have room for more
 		c.poke()
@@ -146,7 +154,7 @@ func (c *Client) Deliver(o state.Outcome) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	call := c.pending[o.Seq]
+	call := c.call(o.Seq)
 	switch {
 	case len(o.Nonce) > 0:
 		if c.opening != nil && bytes.Equal(c.opening[:], o.Nonce) {
@@ -168,13 +176,8 @@ func (c *Client) Deliver(o state.Outcome) {
 }
 
 // numbered returns the calls with a sequence number, in order.
-func (c *Client) numbered() (out []*Call) {
-	for seq := c.low; seq < c.next; seq++ {
-		if call := c.pending[seq]; call != nil {
-			out = append(out, call)
-		}
-	}
-	return out
+func (c *Client) numbered() []*Call {
+	return slices.DeleteFunc(slices.Clone(c.pending), func(call *Call) bool { return call == nil })
 }
 
 // expired replaces a session that the group forgot. Commands that no leader has go into the
@@ -190,7 +193,7 @@ func (c *Client) expired() {
 		}
 	}
 	c.session.Store(0)
-	c.openAt, c.pending, c.size, c.next, c.low = time.Time{}, map[uint64]*Call{}, 0, 1, 1
+	c.openAt, c.pending, c.size, c.low = time.Time{}, nil, 0, 1
 	c.queue = append(again, c.queue...)
 	c.poke()
 }
@@ -200,7 +203,7 @@ func (c *Client) LeaderChanged() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.flights.drop(0, len(c.flights.chain))
-	for _, call := range c.pending {
+	for _, call := range c.numbered() {
 		call.proposed = time.Time{}
 	}
 	c.openAt = time.Time{}
@@ -215,7 +218,7 @@ func (c *Client) Close() {
 	for _, call := range append(c.numbered(), c.queue...) {
 		c.end(call, state.Outcome{Err: state.ErrClosed, Maybe: call.uncertain()})
 	}
-	c.queue, c.pending = nil, map[uint64]*Call{}
+	c.queue, c.pending = nil, nil
 }
 
 // Missed ends the calls whose outcome this node will not see, because it has the state from others. ended

@@ -21,9 +21,10 @@ var probeRequest = new(state.Request).Append(nil)
 func (c *Client) checkOverdue(now time.Time) {
 	var overdue []*Call
 	size := 0
-	for seq := c.low; seq < c.next; seq++ {
-		switch call := c.pending[seq]; {
-		case call == nil || call.proposed.IsZero() || now.Sub(call.proposed) < RepeatAfter:
+	limit := now.Add(-RepeatAfter)
+	for _, call := range c.pending {
+		switch {
+		case call == nil || call.proposed.IsZero() || call.proposed.After(limit):
 		case call == c.probe:
 			call.proposed = time.Time{}
 		default:
@@ -31,7 +32,7 @@ func (c *Client) checkOverdue(now time.Time) {
 		}
 	}
 	switch {
-	case size <= repeatBytes || c.single || c.probe == nil && c.next >= c.low+state.Window:
+	case size <= repeatBytes || c.single || c.probe == nil && len(c.pending) >= state.Window:
 		for _, call := range overdue {
 			call.proposed = time.Time{}
 		}
@@ -43,7 +44,7 @@ func (c *Client) checkOverdue(now time.Time) {
 
 // probeEnded makes the calls due that the leader accepted before the probe, and that have no outcome.
 func (c *Client) probeEnded() {
-	for _, call := range c.pending {
+	for _, call := range c.numbered() {
 		if !call.proposed.After(c.probe.begun) {
 			call.proposed = time.Time{}
 		}

@@ -84,7 +84,7 @@ func (c *Client) batch(now time.Time) *proposal {
 		}
 		return p
 	}
-	for len(c.queue) > 0 && c.next < c.low+sessionWindow {
+	for len(c.queue) > 0 && len(c.pending) < sessionWindow {
 		call := c.queue[0]
 		if c.size > 0 && c.size+len(call.command) > c.window {
 			break
@@ -93,18 +93,16 @@ func (c *Client) batch(now time.Time) *proposal {
 		c.number(call)
 	}
 	c.checkOverdue(now)
-	from, to := c.low, c.next
+	calls := c.pending
 	if c.single {
-		from = c.longestRefused(now)
-		to = from + 1
+		calls = []*Call{c.longestRefused(now)}
 	}
-	for seq := from; seq < to; seq++ {
-		call := c.pending[seq]
+	for _, call := range calls {
 		if call == nil || !call.due(now) {
 			continue
 		}
 		data := codec.AppendCommand(nil, codec.Command{
-			Session: codec.SessionID(c.session.Load()), Seq: seq, Low: c.low, Payload: call.command,
+			Session: codec.SessionID(c.session.Load()), Seq: call.seq, Low: c.low, Payload: call.command,
 		})
 		if !p.add(call, data) {
 			break
@@ -116,20 +114,19 @@ func (c *Client) batch(now time.Time) *proposal {
 // number gives a call the next sequence number.
 func (c *Client) number(call *Call) {
 	c.size += len(call.command)
-	call.seq = c.next
-	c.pending[c.next] = call
-	c.next++
+	call.seq = c.low + uint64(len(c.pending))
+	c.pending = append(c.pending, call)
 }
 
-// longestRefused returns the number of the due call that was refused longest ago, or never. So writes that find no room do
-// not hold up a delete. It returns 0 if no call is due.
-func (c *Client) longestRefused(now time.Time) (seq uint64) {
+// longestRefused returns the due call that was refused longest ago, or never. So writes that find no room do
+// not hold up a delete. It returns nil if no call is due.
+func (c *Client) longestRefused(now time.Time) (longest *Call) {
 	for _, call := range c.numbered() {
-		if call.due(now) && (seq == 0 || call.refused.Before(c.pending[seq].refused)) {
-			seq = call.seq
+		if call.due(now) && (longest == nil || call.refused.Before(longest.refused)) {
+			longest = call
 		}
 	}
-	return seq
+	return longest
 }
 
 // proposed handles the answer to a proposal.

@@ -241,7 +241,8 @@ func (c *Core) Floor() codec.Index {
 // follow i.
 func (c *Core) withinReach(i codec.Index) bool {
 	sealed, _ := c.cfg.Log.Sealed()
-	if i > sealed.Index {
+	reach := maxHorizons * uint64(c.cfg.HorizonBlocks)
+	if uint64(i)+reach > uint64(sealed.Index) { // each block has an entry
 		return true
 	}
 	newest, _, err := c.cfg.Log.BlockOf(sealed.Index)
@@ -249,5 +250,5 @@ func (c *Core) withinReach(i codec.Index) bool {
 		return false
 	}
 	number, _, err := c.cfg.Log.BlockOf(i)
-	return err == nil && newest-number < maxHorizons*uint64(c.cfg.HorizonBlocks)
+	return err == nil && newest-number < reach
 }

@@ -35,14 +35,14 @@ func (c *Core) WantsReview() bool {
 	return c.leading() && (c.spares.streak > 0 || c.members.Voters() > 2 && c.last() > c.spares.reviewed)
 }
 
-// Review ends the delays unless an entry was both appended and committed since the last review. So a needed voter that
-// fails or stalls holds up a commit for two reviews at most.
+// Review begins the delays if two entries were both appended and committed since the last review, and ends them if none was.
+// So a needed voter that fails or stalls holds up a commit for two reviews at most.
 func (c *Core) Review() {
 	if !c.leading() {
 		return
 	}
 	s := &c.spares
-	quick := c.commit > s.reviewed
+	quick := c.commit > s.reviewed+1 || c.commit > s.reviewed && s.streak > 0
 	s.reviewed = c.last()
 	switch {
 	case quick:

@@ -185,7 +185,7 @@ const (
 func single(prefix byte) []byte { return []byte{prefix} }
 
 func numbered[T ~uint64](prefix byte, n T) []byte {
-	return binary.BigEndian.AppendUint64([]byte{prefix}, uint64(n))
+	return binary.BigEndian.AppendUint64(append(make([]byte, 0, 9), prefix), uint64(n))
 }
 
 // numberOf is the number at the end of a key that numbered or nodeKey made.

@@ -87,6 +87,9 @@ func (s *sweep) advance() {
 // replaced returns the deletes of the index rows that writes make stale, which take up to room bytes in an entry. It
 // leaves the other stale index rows to the sweep. The deletes must come before the writes, which may add the same index row.
 func (b *Batch) replaced(writes []Write, room int) (deletes []Write) {
+	if len(b.sweep.expiring) == 0 {
+		return nil
+	}
 	var rows Rows
 	reads := maxReplaced
 	drop := func(key string, value []byte) bool {
