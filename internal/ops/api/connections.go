@@ -191,11 +191,16 @@ func (l *connections) closeSlow() {
 
 // enqueue puts p at the end of the list in which it waits. of.mu is held.
 func (p *place) enqueue(takes bool) {
-	if !p.ended {
-		p.dequeue()
-		p.entry, p.since, p.takes = p.in.PushBack(p), time.Now(), takes
-		p.of.changed.Signal()
+	if p.ended {
+		return
 	}
+	if p.entry == nil {
+		p.entry = p.in.PushBack(p)
+	} else {
+		p.in.MoveToBack(p.entry)
+	}
+	p.since, p.takes = time.Now(), takes
+	p.of.changed.Signal()
 }
 
 // dequeue removes p from the list in which it waits. of.mu is held.

@@ -75,17 +75,19 @@ func checkRequest(r *http.Request, route string, body []byte) (*http.Request, er
 	if !ok {
 		return r, nil
 	}
-	query, err := url.ParseQuery(r.URL.RawQuery)
-	if err != nil {
-		return r, fail(CodeBadRequest, "percent-encode the values: %3B for a semicolon, %25 for a percent sign", "the query is malformed: %v", err)
+	if r.URL.RawQuery != "" || r.Form != nil { // a handler in front of this one may have filled Form
+		query, err := url.ParseQuery(r.URL.RawQuery)
+		if err != nil {
+			return r, fail(CodeBadRequest, "percent-encode the values: %3B for a semicolon, %25 for a percent sign", "the query is malformed: %v", err)
+		}
+		r = r.WithContext(r.Context())
+		r.Form = query
 	}
-	r = r.WithContext(r.Context())
-	r.Form = query
 	writes := method != http.MethodGet
 	if !op.body && !isEmpty(body) {
 		return r, fail(CodeBadRequest, "use parameters and headers, or POST /v1/transaction for conditions", "a %s takes no body", r.Method)
 	}
-	return r, cmp.Or(op.checkHeaders(r, route, writes), op.checkQuery(query, writes || slices.Contains(selecting, route)))
+	return r, cmp.Or(op.checkHeaders(r, route, writes), op.checkQuery(r.Form, writes || slices.Contains(selecting, route)))
 }
 
 // isEmpty reports whether a body says nothing. Some clients send one with each request.
@@ -100,6 +102,9 @@ var selecting = []string{"/v1/kv", "/v1/rows", "/v1/table", "/v1/tables", "/v1/w
 // checkQuery refuses a parameter with two values, and unknown ones. Unless it is strict, it allows those that are unlike
 // each known one: clients add them to pass caches.
 func (op operation) checkQuery(query url.Values, strict bool) error {
+	if len(query) == 0 {
+		return nil
+	}
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		switch {
 		case slices.Contains(op.query, name):

@@ -147,16 +147,19 @@ func (s *Server) Close(ctx context.Context) error {
 // commonHeaders are in each answer.
 var commonHeaders = http.Header{"Cache-Control": {"no-store"}, "X-Content-Type-Options": {"nosniff"}, "Cross-Origin-Resource-Policy": {"same-origin"}}
 
+var jsonType = []string{"application/json"}
+
 // ServeHTTP handles one request.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r = s.withoutPrefix(r)
-	held := &answerWriter{ResponseWriter: w, code: http.StatusOK, body: s.slots.large.lease(r), answer: s.slots.large.lease(r)}
+	empty := s.slots.large.lease(r)
+	held := &answerWriter{ResponseWriter: w, code: http.StatusOK, body: empty, answer: empty}
 	if s.node.Observe != nil {
 		defer s.observe(held, r, time.Now()) // also if the handler aborts the connection with a panic
 	}
 	maps.Copy(w.Header(), commonHeaders)
 	s.guard.allowPage(w, r)
-	defer placeOf(r).waits(true) // until the client has read the rest of the answer
+	defer empty.place.waits(true) // until the client has read the rest of the answer
 	defer held.answer.release()
 	defer held.begin()
 	if err := s.serve(held, r); err != nil {
@@ -309,7 +312,7 @@ func writeJSON(w http.ResponseWriter, status int, v any) error {
 	if err := reserve(w, len(body)); err != nil {
 		return err
 	}
-	w.Header().Set("Content-Type", "application/json")
+	w.Header()["Content-Type"] = jsonType
 	w.WriteHeader(status)
 	_, _ = w.Write(append(body, '\n')) // on an error the client has disconnected
 	return nil

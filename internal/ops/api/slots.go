@@ -1,12 +1,12 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
 	"net/http"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +16,7 @@ import (
 
 // These limits apply to the bodies of requests.
 const (
+	firstBytes = 1 << 10          // memory for a body before it arrives
 	chunkBytes = 64 << 10         // a body up to this size needs no room
 	chunkTime  = 10 * time.Second // limit for each further chunk
 	bodyCopies = 6                // copies of a body in memory on its way into the log
@@ -48,7 +49,7 @@ func (s *Server) readBody(w *answerWriter, r *http.Request) ([]byte, error) {
 	if r.Body == http.NoBody {
 		return []byte{}, nil
 	}
-	control, client := http.NewResponseController(w), placeOf(r)
+	control, client := http.NewResponseController(w), w.body.place
 	what, most := "request", int64(chunkBytes-1)
 	switch {
 	case strings.HasPrefix(r.URL.Path, kvPath):
@@ -57,22 +58,27 @@ func (s *Server) readBody(w *answerWriter, r *http.Request) ([]byte, error) {
 		most = 2 * MaxBatch // base64 and JSON are longer
 	}
 	from := http.MaxBytesReader(w.ResponseWriter, r.Body, most)
-	body := bytes.NewBuffer(make([]byte, 0, 2*bytes.MinRead))
+	first := int64(firstBytes)
+	if r.ContentLength >= 0 {
+		first = min(first, r.ContentLength+1) // one more byte, for the read that finds the end
+	}
+	body := make([]byte, 0, first)
 	defer client.busy()
 	for {
 		client.waits(false)
 		_ = control.SetReadDeadline(time.Now().Add(chunkTime)) // a test's connection may have none
-		_, err := io.CopyN(body, from, chunkBytes)
+		var err error
+		body, err = appendChunk(body, from)
 		switch {
 		case errors.Is(err, io.EOF):
 			_ = control.SetReadDeadline(time.Time{}) // otherwise it would end the request while it is handled
-			return body.Bytes(), nil
+			return body, nil
 		case errors.As(err, new(*http.MaxBytesError)):
 			return nil, fail(CodeTooLarge, "split it, or keep it elsewhere and its address here", "the %s has more than %d bytes", what, most)
 		case err != nil:
 			return nil, fail(CodeBadRequest, "", "the %s did not arrive whole: %v", what, err)
 		}
-		if body.Len() == chunkBytes {
+		if len(body) == chunkBytes {
 			client.busy()                            // the client now waits for the node
 			_ = control.SetReadDeadline(time.Time{}) // with HTTP/2 it would end the body meanwhile
 			size := most
@@ -84,9 +90,23 @@ func (s *Server) readBody(w *answerWriter, r *http.Request) ([]byte, error) {
 			if cancel(); err != nil {
 				return nil, err
 			}
-			body.Grow(int(size) - chunkBytes + bytes.MinRead)
+			body = slices.Grow(body, max(int(size)-chunkBytes, 0)+1)
 		}
 	}
+}
+
+// appendChunk appends up to chunkBytes to b. It takes memory only as they arrive. The error is nil only after a whole chunk.
+func appendChunk(b []byte, from io.Reader) ([]byte, error) {
+	for end := len(b) + chunkBytes; len(b) < end; {
+		if len(b) == cap(b) {
+			b = slices.Grow(b, len(b))
+		}
+		n, err := from.Read(b[len(b):min(cap(b), end)])
+		if b = b[:len(b)+n]; err != nil && len(b) < end {
+			return b, err
+		}
+	}
+	return b, nil
 }
 
 // limited handles a request with a timeout, and limits the number of simultaneous
