@@ -58,11 +58,12 @@ type voters struct {
 func newVoters(t *testing.T, log *actortest.Log, rate int64) *voters {
 	v := &voters{t: t, log: log, ledger: actortest.OpenLedger(t, "voters"), providers: map[codec.PeerID]*provider.Actor{}}
 	require.NoError(t, v.ledger.Release(0, log.Blocks))
-	env, size := actortest.NewEnv(t, v.ledger, nil), uint64(log.Bytes(filled))
+	env, size := actortest.NewEnv(t, v.ledger, &actortest.Network{}), uint64(log.Bytes(filled))
 	for _, id := range []codec.PeerID{"a", "b", "c"} {
 		p, all := new(provider.Actor), func(codec.PeerID) bool { return true }
 		v.providers[id] = p
-		p.Start(env, provider.Config{BytesPerSec: rate, IsMember: all, MayFetch: all, Offer: func(req codec.AvailabilityRequest) codec.AvailabilityReply {
+		none := func(uint64) []codec.Digest { return nil }
+		p.Start(env, provider.Config{BytesPerSec: rate, IsMember: all, MayFetch: all, Digests: none, Offer: func(req codec.AvailabilityRequest) codec.AvailabilityReply {
 			if req.Mark != 0 {
 				v.mark.Store(uint64(req.Mark))
 			}
@@ -76,12 +77,15 @@ func newVoters(t *testing.T, log *actortest.Log, rate int64) *voters {
 	return v
 }
 
-// checkpoint gives all voters a checkpoint after a number of blocks.
-func (v *voters) checkpoint(blocks int) {
+// checkpoint gives the voters a checkpoint after a number of blocks, except some.
+func (v *voters) checkpoint(blocks int, except ...codec.PeerID) {
 	s := stateAt(v.t, v.log, blocks)
 	o, err := groupdir.OriginOf(v.ledger, s.At())
 	require.NoError(v.t, err)
-	for _, p := range v.providers {
+	for id, p := range v.providers {
+		if slices.Contains(except, id) {
+			continue
+		}
 		rows, err := s.Keep()
 		require.NoError(v.t, err)
 		c, err := state.NewCheckpoint(rows, o, nil)
@@ -173,6 +177,38 @@ func TestNoCheckpointForDifferences(t *testing.T) {
 		require.False(t, answered)
 		x.requireStates(log, 0)
 	})
+}
+
+// A near node takes the checkpoint of a majority at once. A far one waits a while for one that all voters can send.
+func TestCheckpointOfMajority(t *testing.T) {
+	log := logOfTable(t)
+	for trip, soon := range map[time.Duration]bool{time.Millisecond: true, 100 * time.Millisecond: false} {
+		synctest.Test(t, func(t *testing.T) {
+			v := newVoters(t, log, 0)
+			v.begin = filled
+			v.checkpoint(filled, "c")
+			x, _ := v.farNode(actortest.NewState(t))
+			x.net.Trip = trip
+			began := time.Now()
+			x.want(Want{Why: "test"})
+			x.requireStates(log, 1)
+			require.Equal(t, soon, time.Since(began) < markRetry)
+		})
+	}
+}
+
+// Members have to hash their rows unless two of them offer one checkpoint, or the only one that has answered.
+func TestUnhashed(t *testing.T) {
+	for _, c := range []struct {
+		offered  []codec.Index
+		unhashed bool
+	}{{[]codec.Index{0, 0, 0}, true}, {[]codec.Index{5, 0, 0}, true}, {[]codec.Index{5, 6}, true}, {[]codec.Index{5, 0, 5}, false}, {[]codec.Index{5}, false}} {
+		s := &session{offers: map[codec.PeerID]codec.AvailabilityReply{}}
+		for i, index := range c.offered {
+			s.offers[codec.PeerID(fmt.Sprint(i))] = codec.AvailabilityReply{Checkpoint: codec.Checkpoint{Index: index}}
+		}
+		require.Equal(t, c.unhashed, s.unhashed(), c.offered)
+	}
 }
 
 // A new node has most of the rows once it has fetched the state. It goes on with the log, and not with the state again.

@@ -78,6 +78,17 @@ func (s *session) sizes() (block, rows uint64) {
 	return block, rows
 }
 
+// unhashed reports whether the peers that have answered lack a common checkpoint.
+func (s *session) unhashed() bool {
+	holders := map[codec.Checkpoint]int{}
+	for _, r := range s.offers {
+		if holders[r.Checkpoint]++; r.Checkpoint.Index != 0 && holders[r.Checkpoint] >= min(2, len(s.offers)) {
+			return false
+		}
+	}
+	return true
+}
+
 // leastCheckpoint returns the index that a checkpoint must reach to be of use. It must be ahead of this node's
 // state, and within its log. And the log behind it must be smaller than the state.
 func (c *coordinator) leastCheckpoint() codec.Index {
@@ -92,7 +103,7 @@ func (c *coordinator) leastCheckpoint() codec.Index {
 
 // costs returns what the choice between log and state depends on.
 func (c *coordinator) costs() catchup.Costs {
-	k := catchup.Costs{Far: len(c.s.offers) > 0}
+	k := catchup.Costs{Far: len(c.s.offers) > 0, Unhashed: c.s.unhashed()}
 	k.Block, k.State = c.s.sizes()
 	outlines := false
 	for peer, r := range c.s.offers {
@@ -165,8 +176,8 @@ func (c *coordinator) stateOffered(peer codec.PeerID, r codec.AvailabilityReply)
 	f.choice.Offered(peer, r)
 	of, by := f.choice.Agreed(c.leastCheckpoint())
 	// Many peers should serve the pages. All voters soon have the checkpoint that this node has asked for. Any other one
-	// is taken only if all voters have it already, or if the wait has been long.
-	if of.Index > 0 && (of.Index == f.mark || by == f.choice.Others() || c.Sched.Now().Sub(c.s.started) > markRetry) {
+	// is taken only if all voters have it already, if near peers send it sooner than they hash another, or if the wait has been long.
+	if of.Index > 0 && (of.Index == f.mark || by == f.choice.Others() || !c.costs().Far || c.Sched.Now().Sub(c.s.started) > markRetry) {
 		f.of, f.by = of, by
 		c.fetchPages()
 		return

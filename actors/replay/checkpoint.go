@@ -9,6 +9,7 @@ import (
 	"github.com/logmesh/logmesh/actors/internal/actor"
 	"github.com/logmesh/logmesh/actors/provider"
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/catchup"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/state"
 )
@@ -47,8 +48,9 @@ type checkpoints struct {
 	state    *state.State
 	provider *actor.Address
 	offered  func() codec.Checkpoint // by the provider
-	changed  func()                  // called when mark or making has changed
-	least    int64                   // see Config.Prepare
+	served   func() provider.Counts
+	changed  func() // called when mark or making has changed
+	least    int64  // see Config.Prepare
 
 	mark           codec.Index // a checkpoint is wanted there; 0: none is
 	markedAt       time.Time
@@ -59,7 +61,8 @@ type checkpoints struct {
 	took           time.Duration // how long the last one took
 	backoffUntil   time.Time     // no checkpoint is made before, so that requests cannot keep this node busy
 	tightUntil     time.Time     // no checkpoint is prepared before, and unused ones are discarded; see freeSpace
-	oldCopyHandled bool          // the copy of the rows that the last run of the process may have left was used or deleted
+	joiners        catchup.Precedence
+	oldCopyHandled bool // the copy of the rows that the last run of the process may have left was used or deleted
 
 	cutting chan struct{}                    // closed when no goroutine reads the copy any more
 	ready   atomic.Pointer[state.Checkpoint] // on its way to this actor
@@ -121,7 +124,7 @@ func (c *checkpoints) prepare() {
 	l := c.env.Ledger
 	worthwhile := c.least != 0 && c.least <= size && size <= maxPrepared
 	busy := c.making != 0 || c.requested()
-	paused := now.Before(c.backoffUntil) || now.Before(c.tightUntil)
+	paused := c.joiners.Waits(c.served().Bytes) || now.Before(c.backoffUntil) || now.Before(c.tightUntil)
 	if !worthwhile || busy || paused || at <= l.Begin().Index {
 		return
 	}

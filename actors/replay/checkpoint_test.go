@@ -43,6 +43,23 @@ func TestPreparedCheckpoint(t *testing.T) {
 	})
 }
 
+// A member prepares no checkpoint while it serves a fast catch-up.
+func TestPreparingWaitsForJoiner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newReplaying(t, 3, 4<<10)
+		synctest.Wait()
+		began := time.Now()
+		x.replay.checkpoints.least, x.replay.checkpoints.served = 1, func() provider.Counts {
+			return provider.Counts{Bytes: uint64(min(time.Since(began).Seconds(), 5) * 100e6)}
+		}
+		x.store(0, 3)
+		time.Sleep(5500 * time.Millisecond) // in a bubble
+		require.Empty(t, actortest.OfType[provider.CheckpointMade](x.others.Take()))
+		time.Sleep(time.Second) // in a bubble
+		require.Len(t, actortest.OfType[provider.CheckpointMade](x.others.Take()), 1)
+	})
+}
+
 // Members look at different moments. While the group writes, they choose the same index nearly always.
 func TestCommonIndex(t *testing.T) {
 	require.EqualValues(t, 1234, commonIndex(1234, 0, prepareWithin))

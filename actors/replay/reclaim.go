@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/logmesh/logmesh/actors/provider"
+	"github.com/logmesh/logmesh/internal/engine/catchup"
 )
 
 const (
@@ -15,8 +16,10 @@ const (
 
 // reclaim is the chore that brings the space of deleted rows and blocks back: when the group is quiet, or the disk is full.
 type reclaim struct {
-	replay *replayer
-	blocks uint64 // of the log at the last run
+	replay  *replayer
+	blocks  uint64 // of the log at the last run
+	served  func() provider.Counts
+	joiners catchup.Precedence
 }
 
 func (c *reclaim) start() {
@@ -31,7 +34,8 @@ func (c *reclaim) run() {
 	r.After(reclaimEvery, c.run)
 	blocks, full := r.Ledger.Head().Blocks, r.Ledger.Full(r.Sched.Now())
 	quiet := blocks <= c.blocks+quietBlocks && r.applied()+MaxLag >= r.target
-	if c.blocks = blocks; !full && !quiet {
+	waits := c.joiners.Waits(c.served().Bytes)
+	if c.blocks = blocks; !full && (!quiet || waits) {
 		return
 	}
 	r.Ledger.Reclaim(full)

@@ -56,10 +56,11 @@ func newReplayer(a *Actor, env actor.Env, cfg Config) *replayer {
 	r.execution = execution{env: &r.Env, raft: cfg.Raft, executor: cfg.Executor}
 	r.checkpoints = checkpoints{
 		env: &r.Env, state: cfg.State, provider: &cfg.Provider.Address, offered: cfg.Provider.Checkpoint, changed: r.publish, least: cfg.Prepare,
+		served: cfg.Provider.Counts,
 	}
 	r.gather = gather{replay: r}
 	r.pruner = pruner{replay: r, keep: cfg.KeepLog}
-	r.reclaim = reclaim{replay: r}
+	r.reclaim = reclaim{replay: r, served: cfg.Provider.Counts}
 	r.mend = rowsMend{
 		replay: r, env: &r.Env, wanted: &a.wantsState,
 		repair: actor.Repair{Sched: env.Sched, Logger: cfg.RepairLogger, Part: "state", Counts: &a.damage},

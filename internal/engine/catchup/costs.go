@@ -23,6 +23,7 @@ type Costs struct {
 
 	Far        bool // all peers are at least FarTrip away
 	Room       bool // the disk has room for a second copy of the state
+	Unhashed   bool // the peers have no checkpoint in common, and would have to make one
 	AfterState bool // this catch-up has tried the state already
 }
 
@@ -39,7 +40,11 @@ func (k Costs) PrefersState(blocks uint64) bool {
 	if k.Far && k.hasMost() && k.Room && !k.AfterState {
 		return k.Block*blocks > max(leastFarLog, k.State/farLogShare)
 	}
-	return k.Block*blocks > max(LeastLog, k.State)
+	state := k.State
+	if k.Unhashed && !k.Far { // the node would wait while the members read and hash their rows
+		state += state / 2
+	}
+	return k.Block*blocks > max(LeastLog, state)
 }
 
 // Least returns the index that a checkpoint must reach, so that the log from there to newest is not larger than the state.

@@ -34,6 +34,33 @@ func TestCosts(t *testing.T) {
 	}
 }
 
+// A near node takes a log that is a little larger than the state, before it waits for a checkpoint.
+func TestCostsWithoutCheckpoint(t *testing.T) {
+	k := Costs{Block: 1 << 20, State: 128 << 20, Unhashed: true}
+	require.False(t, k.PrefersState(192))
+	require.True(t, k.PrefersState(193))
+	k.Far = true
+	require.True(t, k.PrefersState(129))
+}
+
+// A chore waits for a fast catch-up, but neither for a slow one nor for long.
+func TestPrecedence(t *testing.T) {
+	var p Precedence
+	served := uint64(0)
+	waits := func(seconds int, rate uint64) (n int) {
+		for range seconds {
+			if served += rate; p.Waits(served) {
+				n++
+			}
+		}
+		return n
+	}
+	require.Zero(t, waits(100, 1<<20))
+	require.Equal(t, 10, waits(100, 100<<20))
+	require.Zero(t, waits(1, 0))
+	require.Equal(t, 3, waits(3, 100<<20))
+}
+
 // The first page of a checkpoint is tiny. It must not make the next lease long: pages that are outlined cannot be trimmed.
 func TestFirstPageIsNoMeasure(t *testing.T) {
 	of := codec.Checkpoint{Index: 9, Pages: 1000}
