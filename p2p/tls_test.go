@@ -57,14 +57,13 @@ type secured struct {
 }
 
 func shakeHands(t *testing.T, dialer, listener tlsEnd, want peer.ID, dialed, accepted net.Conn) (out, in secured) {
-	done := make(chan struct{})
+	done := make(chan secured)
 	go func() {
-		defer close(done)
-		in.SecureConn, in.err = listener.SecureInbound(t.Context(), accepted, "")
+		c, err := listener.SecureInbound(t.Context(), accepted, "")
+		done <- secured{c, err}
 	}()
 	out.SecureConn, out.err = dialer.SecureOutbound(t.Context(), dialed, want)
-	<-done
-	return out, in
+	return out, <-done
 }
 
 // A node connects in both directions to libp2p's own transport, which the releases have, and to peers whose clocks are wrong.
