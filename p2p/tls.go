@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"errors"
+	"fmt"
 	"math/big"
 	"net"
 	"sync"
@@ -59,7 +60,13 @@ func (t *tlsTransport) SecureOutbound(ctx context.Context, c net.Conn, p peer.ID
 }
 
 // secure makes the handshake. If want is not empty, the other end must prove that it is this peer.
-func (t *tlsTransport) secure(ctx context.Context, side func(net.Conn, *tls.Config) *tls.Conn, raw net.Conn, want peer.ID) (sec.SecureConn, error) {
+func (t *tlsTransport) secure(ctx context.Context, side func(net.Conn, *tls.Config) *tls.Conn, raw net.Conn, want peer.ID) (_ sec.SecureConn, err error) {
+	defer func() {
+		if v := recover(); v != nil { // the handshake parses a stranger's certificate and key
+			_ = raw.Close()
+			err = fmt.Errorf("panic in the TLS handshake: %v", v)
+		}
+	}()
 	c := &tlsConn{self: t.self, below: &joiningConn{Conn: raw}}
 	config, _ := t.identity.ConfigForPeer(want)
 	config.NextProtos = append([]string{yamux.ID}, config.NextProtos...) // this saves the round trip that chooses the multiplexer
@@ -75,7 +82,7 @@ func (t *tlsTransport) secure(ctx context.Context, side func(net.Conn, *tls.Conf
 		return err
 	}
 	c.Conn = side(c.below, config)
-	err := c.HandshakeContext(ctx)
+	err = c.HandshakeContext(ctx)
 	if err == nil && c.peer == "" {
 		err = errNoCertificate
 	}

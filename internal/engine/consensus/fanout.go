@@ -83,7 +83,7 @@ func (c *Core) sendAppend(b *batch, m *raftpb.Message) {
 		}
 		return
 	case p.match == 0:
-	case c.spare(to):
+	case c.spare(to) && c.replicates(to):
 		p.delayed = delay(m)
 		return
 	case !c.crowds(to) || c.asked(to, awaitTime):

@@ -49,12 +49,19 @@ func (c *Core) Review() {
 		if s.streak++; s.streak%raceEvery == 1 {
 			s.race, s.needed = s.reviewed+1, s.needed[:0]
 		}
+		c.releaseSpares(func(d *delayed) bool { return s.streak%raceEvery == 2 && codec.Index(d.GetIndex())+1 < s.race })
 	case s.streak > 0:
 		s.streak = 0
-		for _, m := range c.members.Members {
-			if !c.crowds(m.RaftID) {
-				c.release(c.peers[m.RaftID])
-			}
+		c.releaseSpares(func(*delayed) bool { return true })
+	}
+}
+
+// releaseSpares sends the appends that wait for spare voters, if they are due. The append of a race takes them along, but the
+// library sends none to a voter that has too many in flight.
+func (c *Core) releaseSpares(due func(*delayed) bool) {
+	for _, m := range c.members.Members {
+		if p := c.peers[m.RaftID]; p != nil && p.delayed != nil && !slices.Contains(c.fanout.line, m.RaftID) && due(p.delayed) {
+			c.release(p)
 		}
 	}
 }

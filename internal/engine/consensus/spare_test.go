@@ -195,3 +195,34 @@ func TestChallengedVotersTakeTurns(t *testing.T) {
 	require.Contains(t, log.String(), "2->3 MsgPreVote ")
 	require.NotContains(t, log.String(), "3->2 MsgPreVote ")
 }
+
+// The library sends no new entries to a voter that it probes, or that has too many appends in flight.
+func TestPausedSpareVoterGoesOn(t *testing.T) {
+	for name, pause := range map[string]func(*network){
+		"probed": func(n *network) {
+			n.sever(3, true)
+			for range 2 * raceEvery {
+				n.propose(4, largeAppend)
+				n.review()
+			}
+			n.settle()
+			n.sever(3, false)
+		},
+		"full window": func(n *network) {
+			for range maxInflightMessages + 1 {
+				n.propose(1, 8)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := withSpare(t)
+			pause(n)
+			end := n.leader().core.last()
+			for range 4 {
+				busy(t, n, raceEvery)
+				n.ticks(1)
+			}
+			require.GreaterOrEqual(t, n.nodes[3].core.last(), end)
+		})
+	}
+}
