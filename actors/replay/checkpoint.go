@@ -149,19 +149,22 @@ func commonIndex(at, growth codec.Index, within float64) codec.Index {
 	return (at + multiple - 1) / multiple * multiple
 }
 
-// freeSpace gives up the checkpoints that no member reads, if space is wanted now or was lately. Their links keep the files of
-// deleted rows on the disk.
-func (c *checkpoints) freeSpace(wanted bool) {
+// freeSpace gives up the checkpoints that no member reads, if the disk is full or tables were rewritten, now or lately. Their
+// links keep the files of deleted rows on the disk. On a disk with room, another checkpoint is soon prepared.
+func (c *checkpoints) freeSpace(full, rewrote bool) {
 	now := c.env.Sched.Now()
-	if wanted || c.making != 0 && now.Before(c.tightUntil) {
-		c.tightUntil = now.Add(tightIdle)
+	idle, pause := tightIdle, tightIdle
+	if c.prepared { // no member is about to fetch it
+		idle = preparedIdle
+		if !full {
+			pause = preparedIdle + 2*reclaimEvery
+		}
+	}
+	if until := now.Add(pause); (full || rewrote || c.making != 0 && now.Before(c.tightUntil)) && until.After(c.tightUntil) {
+		c.tightUntil = until
 	}
 	if !now.Before(c.tightUntil) {
 		return
-	}
-	idle := tightIdle
-	if c.prepared { // no member is about to fetch it
-		idle = preparedIdle
 	}
 	if c.dropOldCopy(); c.made() != 0 {
 		c.provider.Send(provider.SpaceWanted{MaxIdle: idle})

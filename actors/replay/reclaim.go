@@ -40,5 +40,5 @@ func (c *reclaim) run() {
 	}
 	r.Ledger.Reclaim(full)
 	rewrote := r.state.Reclaim(full)
-	r.checkpoints.freeSpace(full || rewrote)
+	r.checkpoints.freeSpace(full, rewrote)
 }

@@ -156,17 +156,14 @@ func (c *catchup) prepare() (err error) {
 	if c.addrs = slices.Concat(addrs...); err != nil || c.written.Bytes < bulkLog {
 		return err
 	}
-	if err := waitQuiet(c.Stage, c.members); err != nil {
-		return err
-	}
-	return c.Wait(afterReplay)
+	return waitQuietFor(c.Stage, c.members, afterReplay)
 }
 
-// Members that have replayed a log of bulkLog bytes begin to compact their rows and to hash them within afterReplay.
-// Before that they only seem idle.
+// Members that have replayed a log of bulkLog bytes compact their rows and hash them. Between these chores they seem
+// idle, but for less than afterReplay.
 const (
 	bulkLog     = 32 << 20
-	afterReplay = 2 * time.Second
+	afterReplay = 6 * time.Second
 )
 
 // catchupRun has the measurements of one run.
@@ -360,13 +357,19 @@ func leaderOf(s *stage.Stage, members []*stage.Process) (*stage.Process, error) 
 // during quietInterval. After quietPatience the bench continues anyway.
 const (
 	quietShare    = 0.1
+	busyShare     = 0.5 // more than this is a chore, which ends a quiet time
 	quietInterval = 200 * time.Millisecond
 	quietPatience = time.Minute
 )
 
 // waitQuiet waits until the processes have finished earlier work, such as compactions.
 func waitQuiet(s *stage.Stage, processes []*stage.Process) error {
-	before := 0.0
+	return waitQuietFor(s, processes, quietInterval)
+}
+
+// waitQuietFor waits until the processes have been quiet for a time.
+func waitQuietFor(s *stage.Stage, processes []*stage.Process, d time.Duration) error {
+	before, quiet := 0.0, time.Duration(0)
 	for begun := time.Now(); time.Since(begun) < quietPatience; {
 		used, err := stage.All[float64](s, processes, "cpu", stage.Same(none{}))
 		if err != nil {
@@ -376,7 +379,13 @@ func waitQuiet(s *stage.Stage, processes []*stage.Process) error {
 		for _, u := range used {
 			now += u
 		}
-		if now-before < quietShare*quietInterval.Seconds() {
+		switch share := (now - before) / quietInterval.Seconds(); {
+		case share < quietShare:
+			quiet += quietInterval
+		case share >= busyShare:
+			quiet = 0
+		}
+		if quiet >= d {
 			return nil
 		}
 		before = now
