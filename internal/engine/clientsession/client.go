@@ -74,10 +74,10 @@ type Client struct {
 	openAt  time.Time              // when the opening was last proposed
 	low     uint64                 // the lowest number without an answer
 	queue   []*Call                // commands without a number
-	pending []*Call // by number, from low on; nil: it has ended
-	size    int   // bytes of the pending commands
-	full    error // the leader's last answer about its disk; nil: it takes commands
-	single  bool  // disks are full, so the leader takes or refuses one command at a time
+	pending []*Call                // by number, from low on; nil: it has ended
+	size    int                    // bytes of the pending commands
+	full    error                  // the leader's last answer about its disk; nil: it takes commands
+	single  bool                   // disks are full, so the leader takes or refuses one command at a time
 	flights flights
 	probe   *Call // nil: none is pending
 	counts  Counts
