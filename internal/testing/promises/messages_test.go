@@ -14,13 +14,13 @@ import (
 // Two answers have fields that the first release refuses, and none of its nodes gets them. One answers Keys, which it
 // never asks. The other comes from restricted groups, which have no such node: TestRestrict shows that.
 // Progress has a clock only for peers of codec.ClockVersion. In TestLibrary, the releases would refuse it otherwise.
-// A Fetch allows outlines only at peers of codec.LinkVersion.
+// A Fetch allows outlines only at peers of codec.LinkVersion, and only they get digests: see TestDigestsGoOnlyWhereTheyHelp.
 var (
 	newerSamples = map[string][]string{first: {"Fetch outlines", "Answer with keys", "Answer of a restricted group"}, second: {"Fetch outlines"}}
 	newerFields  = map[string]*regexp.Regexp{
 		first: regexp.MustCompile(`^Answer\.(Keys|Config\.Restricted|Config\.Members\.Grant)[ .]|^(Keys|Present|Restrict|Return|Revoke|SetRight)\.|` +
-			`^Extend\.Reopen |^Fetch\.Outlines |^Progress\.Clock |` + leaderFields),
-		second: regexp.MustCompile(`^Extend\.Reopen |^Fetch\.Outlines |^Progress\.Clock |` + leaderFields),
+			`^Extend\.Reopen |^Fetch\.Outlines |^Leaves\.Digests |^Progress\.Clock |` + leaderFields),
+		second: regexp.MustCompile(`^Extend\.Reopen |^Fetch\.Outlines |^Leaves\.Digests |^Progress\.Clock |` + leaderFields),
 	}
 )
 
