@@ -98,6 +98,23 @@ func TestRelayConnectsOnlyHoldersOfOnePass(t *testing.T) {
 	require.Eventually(t, func() bool { return !r.serves(b.net.id, b.net.id) }, patience, tick, "the relay forgets a node that has left")
 }
 
+// A founder with a slow disk reaches the relay before its group is open. It must not print a ticket without that relay.
+func TestRefusalBeforeTheGroupIsOpen(t *testing.T) {
+	t.Parallel()
+	r := startRelay(t, 1)
+	n := startNet(t, config(1, r.Addrs()...))
+	require.Eventually(t, func() bool { return n.passes.isRelay(r.id) }, patience, tick)
+	x := &reservation{conn: n.host.Network().ConnsToPeer(r.id)[0], waits: dialBackoff()} // on loopback the node reserves nothing itself
+	n.relays.reserve(x)
+	require.True(t, x.refused && n.relays.decided(x))
+
+	open(t, n, nil)
+	require.Eventually(t, func() bool { return n.passes.last(r.id).accepts() }, patience, tick)
+	require.False(t, n.relays.decided(x))
+	n.relays.reserve(x)
+	require.True(t, x.held && n.relays.decided(x))
+}
+
 func TestRelayFollowsKeysAndPasses(t *testing.T) {
 	t.Parallel()
 	r := startRelay(t, 1)

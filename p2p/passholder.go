@@ -52,6 +52,9 @@ func (v *visit) refuses(group codec.GroupID) bool {
 	return !accepted && slices.ContainsFunc(v.claims, func(c claim) bool { return c.group == group })
 }
 
+// accepts reports whether the relay has accepted a pass. v may be nil.
+func (v *visit) accepts() bool { return v != nil && len(v.groups) > 0 }
+
 func newPassHolder(n *Net) *passHolder { return &passHolder{net: n, visits: map[peer.ID]*visit{}} }
 
 // isRelay reports whether a peer is a keyless relay, and connected.
@@ -118,7 +121,7 @@ func (h *passHolder) show(ctx context.Context, relay peer.ID) error {
 			return ctx.Err()
 		}
 	}
-	if v := h.last(relay); v != nil && len(v.groups) == 0 {
+	if v := h.last(relay); v != nil && !v.accepts() {
 		return errNoPass
 	}
 	return nil
@@ -141,6 +144,9 @@ func (h *passHolder) visit(relay peer.ID) error {
 	h.mu.Lock()
 	h.visits[relay] = v
 	h.mu.Unlock()
+	if v.accepts() && !before.accepts() {
+		n.relays.consider(relay)
+	}
 	for _, g := range n.openGroups() {
 		if v.refuses(g.id) && !before.refuses(g.id) {
 			n.log.Warn("a relay refuses this node; trying again", "group", g.cfg.Name, "peer", relay.String(), "err", errNoPass)

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -45,6 +46,7 @@ type reservation struct {
 	conn    network.Conn
 	held    bool
 	refused bool // the last attempt has failed
+	noPass  bool // because the relay had accepted no pass
 	next    time.Time
 	waits   backoff
 }
@@ -160,7 +162,7 @@ func (r *reservations) reserve(x *reservation) {
 	}
 	r.mu.Lock()
 	news := x.held != (err == nil)
-	x.held, x.refused = err == nil, err != nil
+	x.held, x.refused, x.noPass = err == nil, err != nil, errors.Is(err, errNoPass)
 	if x.held {
 		x.waits.reset()
 		x.next = time.Now().Add(jitter(reserveEvery))
@@ -186,8 +188,15 @@ func (r *reservations) answered() bool {
 	defer r.mu.Unlock()
 	return !slices.ContainsFunc(candidates[:min(len(candidates), maxRelays)], func(c network.Conn) bool {
 		x := r.all[c.ID()]
-		return x == nil || !x.held && !x.refused
+		return x == nil || !r.decided(x)
 	})
+}
+
+// decided reports whether a relay has granted or refused a reservation. A node can ask before it has opened a group, so a
+// refusal for lack of a pass counts only until the relay accepts one. r.mu is held.
+func (r *reservations) decided(x *reservation) bool {
+	outdated := x.noPass && r.net.passes.last(x.conn.RemotePeer()).accepts()
+	return x.held || x.refused && !outdated
 }
 
 // held returns the connections to the relays at which this node has a reservation.
