@@ -5,7 +5,6 @@
 //
 //	execution    runs requests in batches while this node leads; triage chooses among them while disks are full
 //	checkpoints  copies the state for members that need it
-//	gather       joins the entries of a catch-up to large commits
 //	pruner       deletes old blocks
 //	reclaim      brings back the space of deleted rows and blocks
 //	rowsMend     repairs damaged rows
@@ -33,12 +32,7 @@ import (
 // Messages to replay. Actor.Apply sends entries.
 type (
 	// Advance allows replay to read the ledger up to an index.
-	Advance struct {
-		To   codec.Index
-		More bool // a catch-up will send further entries
-	}
-	// Expect says that a catch-up sends entries, and then an Advance.
-	Expect struct{}
+	Advance struct{ To codec.Index }
 	// Wait asks for a call of Done once the entry At is applied. Done may not be called after Ctx has ended.
 	Wait struct {
 		Ctx  context.Context

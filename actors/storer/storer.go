@@ -23,7 +23,6 @@ type (
 	StoreBlocks struct {
 		Session uint64
 		catchup.Release
-		More  bool   // the session has further blocks
 		Fill  Filler // they fill its hole; nil: they extend the log
 		Reply *actor.Address
 	}
@@ -138,7 +137,7 @@ func (s *storer) storeBlocks(m StoreBlocks) {
 	}
 	after := s.Ledger.Whole()
 	s.sendToReplay(blocks)
-	s.replay.Send(replay.Advance{To: after, More: m.More && len(blocks) > 0})
+	s.replay.Send(replay.Advance{To: after})
 	m.Reply.Send(Stored{
 		Session: m.Session, Stored: catchup.Stored{Through: m.First + uint64(len(m.Blocks))}, Entries: uint64(after - before),
 	})
@@ -177,7 +176,6 @@ func (s *storer) extend(m StoreBlocks) ([]ledger.Block, error) {
 // sendToReplay sends stored blocks to replay from memory, as long as replay gives
 // credit for them in time. Replay reads the others from the ledger.
 func (s *storer) sendToReplay(blocks []ledger.Block) {
-	s.replay.Send(replay.Expect{})
 	late := make(chan struct{})
 	defer s.Sched.AfterFunc(replayTimeout, func() { close(late) })()
 	for i := range blocks {
