@@ -16,6 +16,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -122,6 +123,7 @@ type visit struct {
 }
 
 type docBench struct {
+	done    atomic.Bool // its stream needs no more items
 	server  *api.Server
 	gate    gate
 	members apitest.Members
@@ -147,7 +149,10 @@ func newDocBench() *docBench {
 		panic(err)
 	}
 	go func() {
-		for range time.Tick(10 * time.Millisecond) { // until the tests end
+		for range time.Tick(10 * time.Millisecond) {
+			if b.done.Load() {
+				return
+			}
 			_ = items.Send(1)
 		}
 	}()
@@ -254,7 +259,7 @@ func (b *docBench) visit(t *testing.T, v visit) *httptest.ResponseRecorder {
 	if strings.HasPrefix(v.path, "/v1/mesh/") || strings.HasPrefix(v.path, "/v1/watch?") {
 		limit = time.Second // until it has an event, also on a busy machine
 	}
-	if v.method == http.MethodHead {
+	if v.method == http.MethodHead || v.path == "/v1/mesh/call" { // these end by themselves
 		limit = time.Minute
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
@@ -428,6 +433,7 @@ func TestDocumentIsTheAPI(t *testing.T) {
 			for _, v := range append(all[of], everywhere(method, path)...) {
 				b := newDocBench()
 				w := b.visit(t, v)
+				b.done.Store(true)
 				require.Equal(t, v.status, w.Code, "%s %s: %s", v.method, v.path, w.Body)
 				status := fmt.Sprint(w.Code)
 				met[status], seen[w.Code] = true, true
