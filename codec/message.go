@@ -267,7 +267,7 @@ type (
 		Leaves []Hash `cbor:"4,keyasint"`
 		Left   []Hash `cbor:"5,keyasint"`
 		Right  []Hash `cbor:"6,keyasint"`
-		// Digests has the sender's digest after each block of the group, or none. Nothing proves them, so they are only
+		// Digests has the sender's digest after each block of the group, or none. The digests have no proof, so they are only
 		// hints. It needs LinkVersion.
 		Digests []Digest `cbor:"7,keyasint,omitempty"`
 	}

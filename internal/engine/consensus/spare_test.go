@@ -20,7 +20,7 @@ func (n *network) review() {
 	}
 }
 
-// busy makes ten writes, one after the other, before each of so many reviews. Each write must be committed at once.
+// busy runs a number of reviews, and makes ten writes in a row before each review. Each write must be committed at once.
 func busy(t *testing.T, n *network, reviews int) {
 	t.Helper()
 	for range reviews {

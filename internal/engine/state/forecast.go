@@ -155,7 +155,7 @@ func (f *forecast) feed(lane int, c *chain, entries []codec.Entry) *step {
 	return nil
 }
 
-// advance replaces hash by the hash after an entry, which is one of those that prepare has counted last.
+// advance replaces hash by the hash after an entry. The last call of prepare must have counted the entry.
 func (f *forecast) advance(hash *Hash, e *codec.Entry) {
 	if i := e.Index - f.first; i < codec.Index(len(f.steps)) && f.steps[i].known && f.steps[i].from == *hash {
 		*hash = f.steps[i].to

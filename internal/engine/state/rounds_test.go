@@ -10,7 +10,7 @@ import (
 func TestRounds(t *testing.T) {
 	now := time.Unix(1, 0)
 	requests := func(n int) Load { return Load{Requests: n, Bytes: n} }
-	// after returns the rounds just after so many writers have got their answers.
+	// after returns Rounds whose last round has just answered a number of writers.
 	after := func(writers int) *Rounds {
 		var r Rounds
 		r.Began(now, writers)

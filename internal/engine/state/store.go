@@ -36,7 +36,7 @@ type Copy interface {
 	Snapshot
 	// Discard closes and deletes the copy.
 	Discard() error
-	// PageCache returns the cache for the pages of these rows, or nil. It is empty at first, and ends with the copy.
+	// PageCache returns the cache for the pages of the copy, or nil. It is empty at first, and ends with the copy.
 	PageCache() PageCache
 }
 

@@ -39,7 +39,7 @@ func (s *sorter) places(writes []state.Write) []place {
 	return s.order
 }
 
-// sort sorts places by their keys, and keeps the order of those with the same key. It marks all but the last of those as replaced.
+// sort sorts places by their keys, and keeps the order of places with equal keys. It marks all but the last place of a key as replaced.
 func (s *sorter) sort(writes []state.Write, order []place) { s.round(writes, order, maxRounds) }
 
 func (s *sorter) round(writes []state.Write, order []place, rounds int) {
