@@ -1,6 +1,7 @@
 package database
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -29,13 +30,22 @@ type checkedTable struct{ vfs.File }
 // ReadAt takes a large read for a block, which ends with its checksum. Pebble reads nothing else of that size from a table.
 func (f checkedTable) ReadAt(p []byte, off int64) (int, error) {
 	n, err := f.File.ReadAt(p, off)
-	if n < len(p) || n < largeBlock {
-		return n, err
-	}
-	if sum := crc32.Checksum(p[:n-4], castagnoli); bits.RotateLeft32(sum, 17)+0xa282ead8 != binary.LittleEndian.Uint32(p[n-4:]) { // as Pebble masks it
+	switch {
+	case bytes.HasSuffix(p[:n], damagedEnd):
+		return 0, fmt.Errorf("%w: a bit of the table's format has changed", pebble.ErrCorruption)
+	case n == len(p) && n >= largeBlock && blockChecksum(p[:n-4]) != binary.LittleEndian.Uint32(p[n-4:]):
 		return 0, fmt.Errorf("%w: checksum mismatch in %d bytes at offset %d", pebble.ErrCorruption, n, off)
 	}
 	return n, err
+}
+
+// damagedEnd ends a Table in which one bit has changed: its footer has no checksum. Pebble would cut the first byte off
+// each value. It notices all other changes that matter, and no version of this program writes this format.
+var damagedEnd = tableEnd(sstable.TableFormatPebblev3)
+
+// blockChecksum returns the checksum of a block with its type, masked as Pebble stores it.
+func blockChecksum(b []byte) uint32 {
+	return bits.RotateLeft32(crc32.Checksum(b, castagnoli), 17) + 0xa282ead8
 }
 
 // Tables returns the numbers of the files with a database's tables, in order.

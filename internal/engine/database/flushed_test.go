@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 )
@@ -31,7 +30,7 @@ func TestFlushed(t *testing.T) {
 		for step := range 1 + dice.IntN(20) {
 			file, err := disk.Create("table", vfs.WriteCategoryUnspecified)
 			require.NoError(t, err)
-			table, ingest, from := NewTable(file, sstable.WriterOptions{}), dice.IntN(2) == 0, dice.IntN(keys)
+			table, ingest, from := NewTable(file, TableOptions{BlockSize: 4 << 10, Compress: true}), dice.IntN(2) == 0, dice.IntN(keys)
 			for n := from; n < min(from+20, keys); n += 1 + dice.IntN(4)/3 {
 				want[n] = bytes.Repeat(fmt.Append(nil, step, n), 1+dice.IntN(1000))
 				if ingest {

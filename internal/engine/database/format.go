@@ -65,6 +65,7 @@ func Explain(fs vfs.FS, dir string, err error) error {
 		return err
 	}
 	magic, known := pebble.FormatNewest.MaxTableFormat().AsTuple()
+	_, own := tableFormat.AsTuple()
 	for _, name := range names {
 		if path.Ext(name) != ".sst" {
 			continue
@@ -74,7 +75,7 @@ func Explain(fs vfs.FS, dir string, err error) error {
 			continue
 		}
 		stored := binary.LittleEndian.Uint32(end)
-		if stored > known && bits.OnesCount32(stored^known) > 1 { // one changed bit is damage
+		if stored > known && bits.OnesCount32(stored^known) > 1 && bits.OnesCount32(stored^own) > 1 { // one changed bit is damage
 			return &FormatError{Dir: dir, What: "table format", Stored: uint64(stored), Known: uint64(known)}
 		}
 	}

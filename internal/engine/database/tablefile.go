@@ -5,7 +5,6 @@ import (
 	"sync"
 	"unsafe"
 
-	"github.com/cockroachdb/pebble/v2/objstorage"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -25,7 +24,7 @@ const (
 // its blocks.
 type tableFile struct {
 	file    vfs.File
-	buf     []byte // not written yet
+	buf     []byte // not written yet; append to it, and call flush
 	other   []byte // memory of the previous piece
 	written int64
 	direct  bool       // only whole pages may be written
@@ -38,16 +37,15 @@ var tableBuffers = sync.Pool{New: func() any {
 	return &[2][]byte{make([]byte, 0, tableBuffer), make([]byte, 0, tableBuffer)}
 }}
 
-// newTableFile returns the file of a table. Finish syncs and closes the file.
-func newTableFile(file vfs.File) objstorage.Writable {
+// newTableFile returns the file of a table. End it with finish or abort.
+func newTableFile(file vfs.File) *tableFile {
 	memory := tableBuffers.Get().(*[2][]byte)
 	return &tableFile{file: file, buf: memory[0][:0], other: memory[1], direct: setDirect(file, true)}
 }
 
-// Write starts to write the whole pages in buf once they are a piece, after the previous
+// flush starts to write the whole pages in buf once they are a piece, after the previous
 // write has ended.
-func (t *tableFile) Write(p []byte) error {
-	t.buf = append(t.buf, p...)
+func (t *tableFile) flush() error {
 	if len(t.buf) < tablePiece {
 		return nil
 	}
@@ -87,7 +85,8 @@ func (t *tableFile) wait() error {
 	return err
 }
 
-func (t *tableFile) Finish() error {
+// finish writes the rest, and syncs and closes the file.
+func (t *tableFile) finish() error {
 	err := t.wait()
 	if t.direct {
 		t.direct = setDirect(t.file, false) // the last page is not full
@@ -101,7 +100,7 @@ func (t *tableFile) Finish() error {
 	return errors.Join(err, t.close())
 }
 
-func (t *tableFile) Abort() { _ = errors.Join(t.wait(), t.close()) }
+func (t *tableFile) abort() { _ = errors.Join(t.wait(), t.close()) }
 
 func (t *tableFile) close() error {
 	tableBuffers.Put(&[2][]byte{t.buf, t.other})

@@ -22,7 +22,7 @@ func TestTableFile(t *testing.T) {
 			require.NoError(t, err)
 			var want []byte
 			table := newTableFile(file)
-			if table.(*tableFile).direct {
+			if table.direct {
 				past++
 			}
 			for range random.IntN(40) {
@@ -31,9 +31,10 @@ func TestTableFile(t *testing.T) {
 					p[i] = byte(random.Uint32())
 				}
 				want = append(want, p...)
-				require.NoError(t, table.Write(p))
+				table.buf = append(table.buf, p...)
+				require.NoError(t, table.flush())
 			}
-			require.NoError(t, table.Finish())
+			require.NoError(t, table.finish())
 			requireContent(t, fs, path, want)
 		}
 	}
