@@ -3,107 +3,125 @@ package database
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 const (
-	// tablePiece is the size of the pieces in which a table is written.
-	tablePiece = 1 << 20
-	// tableBuffer has room for a piece and the block that completes it.
-	tableBuffer = tablePiece + tablePiece/4
+	// tablePiece is the size of the pieces in which a table is written. The sync of a log on the same disk waits for one
+	// piece, so they are small.
+	tablePiece = 256 << 10
+	// tableBuffer has room for a piece and a block of the ledger that completes it.
+	tableBuffer = 2*tablePiece + tablePiece/4
+	// queuedPieces is how many pieces may wait for the disk, which then need not wait for the next one.
+	queuedPieces = 8
 	// page is the alignment and the unit of direct writes, in memory and in the file.
 	page = 4096
 )
 
-// tableFile writes a table. It writes one piece to the disk while the next is made.
+// tableFile writes a table. One goroutine writes its pieces to the disk, one at a time, while the next ones are made.
 //
 // If possible, the writes bypass the page cache. A table is written once and not read
 // soon, and the copy to the cache may cost more processor time than all other work on
 // its blocks.
 type tableFile struct {
+	buf    []byte // not written yet; append to it, and call flush
+	pieces chan []byte
+	failed atomic.Pointer[error] // of a write; later pieces are dropped
+	done   chan struct{}         // closed when the goroutine has ended
+
+	// Owned by the goroutine until then.
 	file    vfs.File
-	buf     []byte // not written yet; append to it, and call flush
-	other   []byte // memory of the previous piece
 	written int64
-	direct  bool       // only whole pages may be written
-	waits   bool       // the file system cannot begin to write without waiting for the disk
-	writes  chan error // result of the current write; nil: there is none
+	direct  bool // only whole pages may be written
+	waits   bool // the file system cannot begin to write without waiting for the disk
 }
 
-// tableBuffers has the memory for two pieces of a table.
-var tableBuffers = sync.Pool{New: func() any {
-	return &[2][]byte{make([]byte, 0, tableBuffer), make([]byte, 0, tableBuffer)}
-}}
+// tableBuffers has the memory of pieces.
+var tableBuffers = sync.Pool{New: func() any { return new([tableBuffer]byte) }}
+
+func getTableBuffer() []byte { return tableBuffers.Get().(*[tableBuffer]byte)[:0] }
+
+func putTableBuffer(b []byte) {
+	if cap(b) == tableBuffer { // otherwise a large row has replaced it
+		tableBuffers.Put((*[tableBuffer]byte)(b[:tableBuffer]))
+	}
+}
 
 // newTableFile returns the file of a table. End it with finish or abort.
 func newTableFile(file vfs.File) *tableFile {
-	memory := tableBuffers.Get().(*[2][]byte)
-	return &tableFile{file: file, buf: memory[0][:0], other: memory[1], direct: setDirect(file, true)}
+	t := &tableFile{buf: getTableBuffer(), pieces: make(chan []byte, queuedPieces), done: make(chan struct{}), file: file}
+	t.direct = setDirect(file, true)
+	go func() {
+		defer close(t.done)
+		for piece := range t.pieces {
+			if t.err() == nil {
+				t.write(piece)
+			}
+			putTableBuffer(piece)
+		}
+	}()
+	return t
 }
 
-// flush starts to write the whole pages in buf once they are a piece, after the previous
-// write has ended.
+// flush queues the whole pages in buf once they are a piece. It returns the error of an earlier write.
 func (t *tableFile) flush() error {
-	if len(t.buf) < tablePiece {
-		return nil
+	if len(t.buf) >= tablePiece {
+		whole := len(t.buf) / page * page
+		piece := t.buf[:whole]
+		t.buf = append(getTableBuffer(), t.buf[whole:]...)
+		t.pieces <- piece
 	}
-	if err := t.wait(); err != nil {
-		return err
+	return t.err()
+}
+
+func (t *tableFile) err() error {
+	if err := t.failed.Load(); err != nil {
+		return *err
 	}
-	whole := len(t.buf) / page * page
-	piece, rest := t.buf[:whole], t.buf[whole:]
-	t.buf, t.other = append(t.other[:0], rest...), t.buf
-	if t.direct && !paged(piece) {
-		t.direct = setDirect(t.file, false)
-	}
-	done := make(chan error, 1)
-	t.writes = done
-	go func() {
-		n, err := t.file.Write(piece)
-		t.written += int64(n)
-		if err == nil && !t.direct && !t.waits {
-			t.waits, err = t.file.SyncTo(t.written)
-		}
-		done <- err
-	}()
 	return nil
 }
 
-// paged reports whether p begins at a page. Go aligns memory of this size so, but does
-// not promise it.
-func paged(p []byte) bool { return uintptr(unsafe.Pointer(unsafe.SliceData(p)))%page == 0 }
-
-// wait waits for the current write.
-func (t *tableFile) wait() error {
-	if t.writes == nil {
-		return nil
+func (t *tableFile) write(piece []byte) {
+	if t.direct && !paged(piece) {
+		t.direct = setDirect(t.file, false)
 	}
-	err := <-t.writes
-	t.writes = nil
-	return err
+	n, err := t.file.Write(piece)
+	t.written += int64(n)
+	if err == nil && !t.direct && !t.waits {
+		t.waits, err = t.file.SyncTo(t.written)
+	}
+	if err != nil {
+		t.failed.Store(&err)
+	}
+}
+
+// paged reports whether p consists of whole pages. Go aligns memory of this size so, but does not promise it.
+func paged(p []byte) bool {
+	return uintptr(unsafe.Pointer(unsafe.SliceData(p)))%page == 0 && len(p)%page == 0
 }
 
 // finish writes the rest, and syncs and closes the file.
 func (t *tableFile) finish() error {
-	err := t.wait()
-	if t.direct {
-		t.direct = setDirect(t.file, false) // the last page is not full
-	}
-	if err == nil {
-		_, err = t.file.Write(t.buf)
-	}
+	t.pieces <- t.buf
+	t.stop()
+	err := t.err()
 	if err == nil {
 		err = t.file.Sync()
 	}
-	return errors.Join(err, t.close())
+	return errors.Join(err, t.file.Close())
 }
 
-func (t *tableFile) abort() { _ = errors.Join(t.wait(), t.close()) }
+func (t *tableFile) abort() {
+	t.stop()
+	_ = t.file.Close() // the table is of no use
+}
 
-func (t *tableFile) close() error {
-	tableBuffers.Put(&[2][]byte{t.buf, t.other})
-	t.buf, t.other = nil, nil
-	return t.file.Close()
+// stop waits until the queued pieces are written.
+func (t *tableFile) stop() {
+	close(t.pieces)
+	<-t.done
+	t.buf = nil
 }
