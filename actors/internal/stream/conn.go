@@ -19,7 +19,7 @@ const (
 	// WriteTimeout limits the write of one frame. Then the stream is reset.
 	WriteTimeout = 30 * time.Second
 
-	readAhead = 256 << 10 // bytes
+	readAhead = 4 << 10 // bytes; the transport has its own buffer, and a larger one would copy each block once more
 )
 
 var (
