@@ -5,6 +5,7 @@
 //
 //	execution    runs requests in batches while this node leads; triage chooses among them while disks are full
 //	checkpoints  copies the state for members that need it
+//	gather       joins the entries of a catch-up to large commits
 //	pruner       deletes old blocks
 //	reclaim      brings back the space of deleted rows and blocks
 //	rowsMend     repairs damaged rows
@@ -33,6 +34,8 @@ import (
 type (
 	// Advance allows replay to read the ledger up to an index.
 	Advance struct{ To codec.Index }
+	// Gather precedes the entries of a catch-up. It says whether further ones will follow so soon that these should wait for them.
+	Gather bool
 	// Wait asks for a call of Done once the entry At is applied. Done may not be called after Ctx has ended.
 	Wait struct {
 		Ctx  context.Context

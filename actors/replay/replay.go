@@ -44,6 +44,7 @@ type replayer struct {
 
 	execution   execution
 	checkpoints checkpoints
+	gather      gather
 	pruner      pruner
 	reclaim     reclaim
 	mend        rowsMend
@@ -57,6 +58,7 @@ func newReplayer(a *Actor, env actor.Env, cfg Config) *replayer {
 		env: &r.Env, state: cfg.State, provider: &cfg.Provider.Address, offered: cfg.Provider.Checkpoint, changed: r.publish, least: cfg.Prepare,
 		served: cfg.Provider.Counts,
 	}
+	r.gather = gather{replay: r}
 	r.pruner = pruner{replay: r, keep: cfg.KeepLog}
 	r.reclaim = reclaim{replay: r, served: cfg.Provider.Counts}
 	r.mend = rowsMend{
@@ -91,6 +93,8 @@ func (r *replayer) Receive(m any) {
 		r.prepare()
 	case committed:
 		r.committed(m)
+	case Gather:
+		r.gather.more = bool(m)
 	case Advance:
 		r.target = max(r.target, m.To)
 		r.continueReplay()
@@ -154,7 +158,7 @@ func (r *replayer) continueReplay() {
 	}
 	if len(r.ahead) == 0 || r.ahead[0].entries[0].Index > next {
 		r.read(next)
-	} else if !r.taking {
+	} else if !r.taking && !r.gather.hold() {
 		r.taking = true
 		r.Post(func() {
 			r.taking = false

@@ -23,8 +23,9 @@ type (
 	StoreBlocks struct {
 		Session uint64
 		catchup.Release
-		Fill  Filler // they fill its hole; nil: they extend the log
-		Reply *actor.Address
+		Gather replay.Gather
+		Fill   Filler // they fill its hole; nil: they extend the log
+		Reply  *actor.Address
 	}
 	// StorePages has verified pages of a checkpoint.
 	StorePages struct {
@@ -136,6 +137,7 @@ func (s *storer) storeBlocks(m StoreBlocks) {
 		return
 	}
 	after := s.Ledger.Whole()
+	s.replay.Send(m.Gather)
 	s.sendToReplay(blocks)
 	s.replay.Send(replay.Advance{To: after})
 	m.Reply.Send(Stored{

@@ -99,6 +99,8 @@ type (
 		First  uint64
 		Blocks [][]byte
 		Leaves []codec.Hash
+		// Followed says that further blocks will follow soon: they have arrived already, or arrive at fastRate.
+		Followed bool
 	}
 
 	// Broadcast asks all peers which blocks they have.

@@ -70,6 +70,11 @@ func (m *meter) young() bool { return m.n < len(m.samples) }
 // rate returns the rate in bytes/s, or 0 if it is unknown.
 func (m *meter) rate() float64 { return m.best }
 
+// exceeds reports whether the rate is above perSec, or the sample that is being taken promises that.
+func (m *meter) exceeds(now time.Duration, perSec float64) bool {
+	return m.best > perSec || float64(m.bytes) > perSec*max(now-m.since, sampleTime/5).Seconds()
+}
+
 // recent returns the mean of the last samples in bytes/s. It falls while no data
 // arrives.
 func (m *meter) recent(now time.Duration) float64 {

@@ -203,7 +203,9 @@ func (p *Plan) restartClocks() {
 func (p *Plan) release() {
 	q := &p.queue
 	if q.ready > 0 && q.unstored == 0 {
-		p.do(q.release(max(p.cfg.Window/releaseShare, 1)))
+		r := q.release(max(p.cfg.Window/releaseShare, 1))
+		r.Followed = q.base < p.target && (q.ready > 0 || p.rate.exceeds(p.now, fastRate))
+		p.do(r)
 	}
 	p.proofs.forget(q.floor)
 }
