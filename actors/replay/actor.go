@@ -7,7 +7,7 @@
 //	checkpoints  copies the state for members that need it
 //	gather       joins the entries of a catch-up to large commits
 //	pruner       deletes old blocks
-//	reclaim      brings back the space of deleted rows and blocks
+//	upkeep       brings back the space of deleted rows and blocks, and lets checkpoints be prepared
 //	rowsMend     repairs damaged rows
 //
 // Credit bounds the entries in the mailbox: a sender without credit sends only an Advance, and replay reads the ledger.

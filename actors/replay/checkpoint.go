@@ -9,7 +9,6 @@ import (
 	"github.com/logmesh/logmesh/actors/internal/actor"
 	"github.com/logmesh/logmesh/actors/provider"
 	"github.com/logmesh/logmesh/codec"
-	"github.com/logmesh/logmesh/internal/engine/catchup"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/state"
 )
@@ -25,8 +24,9 @@ const (
 	// member has asked for it.
 	tightIdle    = 10 * time.Second
 	preparedIdle = 2 * time.Second
+	// On a disk with room, a prepared checkpoint stays until the state has shrunk by this part of its size.
+	shrinkParts = 4
 
-	prepareEvery  = time.Second
 	prepareParts  = 4  // the log behind the last checkpoint must have a quarter of the state's size
 	prepareWithin = 16 // a group that writes reaches the next common index within this number of seconds
 	prepareShare  = 20 // after a slow checkpoint, the limit is this multiple of its duration
@@ -48,9 +48,8 @@ type checkpoints struct {
 	state    *state.State
 	provider *actor.Address
 	offered  func() codec.Checkpoint // by the provider
-	served   func() provider.Counts
-	changed  func() // called when mark or making has changed
-	least    int64  // see Config.Prepare
+	changed  func()                  // called when mark or making has changed
+	least    int64                   // see Config.Prepare
 
 	mark           codec.Index // a checkpoint is wanted there; 0: none is
 	markedAt       time.Time
@@ -61,8 +60,8 @@ type checkpoints struct {
 	took           time.Duration // how long the last one took
 	backoffUntil   time.Time     // no checkpoint is made before, so that requests cannot keep this node busy
 	tightUntil     time.Time     // no checkpoint is prepared before, and unused ones are discarded; see freeSpace
-	joiners        catchup.Precedence
-	oldCopyHandled bool // the copy of the rows that the last run of the process may have left was used or deleted
+	size           int64         // of the state when it was last copied
+	oldCopyHandled bool          // the copy of the rows that the last run of the process may have left was used or deleted
 
 	cutting chan struct{}                    // closed when no goroutine reads the copy any more
 	ready   atomic.Pointer[state.Checkpoint] // on its way to this actor
@@ -117,14 +116,16 @@ func (c *checkpoints) want(at codec.Index) {
 // prepare makes a checkpoint before a member asks for one, so that the member need not wait until the others have
 // copied and hashed their rows. A majority must have it at the same index. Members that write nothing are at the
 // same one. Otherwise they choose the next multiple of a power of two, which they reach soon.
-func (c *checkpoints) prepare() {
+//
+// Call it once a second. A member that writes nothing waits until its rows have settled, because their copy would hold the old files.
+func (c *checkpoints) prepare(yield, settled bool) {
 	at, now, size := c.state.At().Index, c.env.Sched.Now(), c.state.Size()
 	growth := at - min(c.last, at)
 	c.last = at
 	l := c.env.Ledger
 	worthwhile := c.least != 0 && c.least <= size && size <= maxPrepared
 	busy := c.making != 0 || c.requested()
-	paused := c.joiners.Waits(c.served().Bytes) || now.Before(c.backoffUntil) || now.Before(c.tightUntil)
+	paused := yield || growth == 0 && !settled || now.Before(c.backoffUntil) || now.Before(c.tightUntil)
 	if !worthwhile || busy || paused || at <= l.Begin().Index {
 		return
 	}
@@ -150,14 +151,16 @@ func commonIndex(at, growth codec.Index, within float64) codec.Index {
 }
 
 // freeSpace gives up the checkpoints that no member reads, if the disk is full or tables were rewritten, now or lately. Their
-// links keep the files of deleted rows on the disk. On a disk with room, another checkpoint is soon prepared.
+// links keep the files of deleted rows on the disk. Members rewrite tables at different times, and would then lack a common
+// checkpoint. So on a disk with room, a prepared one goes only after many deletions, which all members see.
 func (c *checkpoints) freeSpace(full, rewrote bool) {
 	now := c.env.Sched.Now()
 	idle, pause := tightIdle, tightIdle
 	if c.prepared { // no member is about to fetch it
 		idle = preparedIdle
 		if !full {
-			pause = preparedIdle + 2*reclaimEvery
+			pause = preparedIdle + 2*upkeepEvery
+			rewrote = c.made() != 0 && now.After(c.tightUntil) && c.state.Size() < c.size-c.size/shrinkParts
 		}
 	}
 	if until := now.Add(pause); (full || rewrote || c.making != 0 && now.Before(c.tightUntil)) && until.After(c.tightUntil) {
@@ -215,6 +218,7 @@ func (c *checkpoints) reached() {
 		c.env.Logger.Warn("the state was not copied for a member that needs it", "err", err)
 		return
 	}
+	c.size = c.state.Size()
 	c.cut(rows, c.state.At(), 0)
 }
 

@@ -26,7 +26,7 @@ func TestPreparedCheckpoint(t *testing.T) {
 			x.requireApplied(blocks)
 			var list []provider.CheckpointMade
 			for len(list) == 0 {
-				time.Sleep(prepareEvery / 2) // in a bubble
+				time.Sleep(upkeepEvery / 2) // in a bubble
 				list = actortest.OfType[provider.CheckpointMade](x.others.Take())
 			}
 			require.Equal(t, x.log.Ends[blocks-1].Index, list[0].Index)
@@ -49,13 +49,13 @@ func TestPreparingWaitsForJoiner(t *testing.T) {
 		x := newReplaying(t, 3, 4<<10)
 		synctest.Wait()
 		began := time.Now()
-		x.replay.checkpoints.least, x.replay.checkpoints.served = 1, func() provider.Counts {
+		x.replay.checkpoints.least, x.replay.upkeep.served = 1, func() provider.Counts {
 			return provider.Counts{Bytes: uint64(min(time.Since(began).Seconds(), 5) * 100e6)}
 		}
 		x.store(0, 3)
 		time.Sleep(5500 * time.Millisecond) // in a bubble
 		require.Empty(t, actortest.OfType[provider.CheckpointMade](x.others.Take()))
-		time.Sleep(time.Second) // in a bubble
+		time.Sleep(2 * upkeepEvery) // in a bubble
 		require.Len(t, actortest.OfType[provider.CheckpointMade](x.others.Take()), 1)
 	})
 }

@@ -46,7 +46,7 @@ type replayer struct {
 	checkpoints checkpoints
 	gather      gather
 	pruner      pruner
-	reclaim     reclaim
+	upkeep      upkeep
 	mend        rowsMend
 }
 
@@ -56,11 +56,10 @@ func newReplayer(a *Actor, env actor.Env, cfg Config) *replayer {
 	r.execution = execution{env: &r.Env, raft: cfg.Raft, executor: cfg.Executor}
 	r.checkpoints = checkpoints{
 		env: &r.Env, state: cfg.State, provider: &cfg.Provider.Address, offered: cfg.Provider.Checkpoint, changed: r.publish, least: cfg.Prepare,
-		served: cfg.Provider.Counts,
 	}
 	r.gather = gather{replay: r}
 	r.pruner = pruner{replay: r, keep: cfg.KeepLog}
-	r.reclaim = reclaim{replay: r, served: cfg.Provider.Counts}
+	r.upkeep = upkeep{replay: r, served: cfg.Provider.Counts}
 	r.mend = rowsMend{
 		replay: r, env: &r.Env, wanted: &a.wantsState,
 		repair: actor.Repair{Sched: env.Sched, Logger: cfg.RepairLogger, Part: "state", Counts: &a.damage},
@@ -89,8 +88,7 @@ func (r *replayer) Receive(m any) {
 		r.publish() // the state may have all of the log
 		r.mend.start()
 		r.pruner.run()
-		r.reclaim.start()
-		r.prepare()
+		r.upkeep.start()
 	case committed:
 		r.committed(m)
 	case Gather:
@@ -313,14 +311,6 @@ func (r *replayer) publish() {
 		v.perSec = float64(v.Applied-r.behind.from) / d
 	}
 	r.shared.view.Store(v)
-}
-
-// prepare lets the checkpoints look from time to time whether one should be prepared, unless this node is behind.
-func (r *replayer) prepare() {
-	r.After(prepareEvery, r.prepare)
-	if !r.dead && r.applied() >= r.target {
-		r.checkpoints.prepare()
-	}
 }
 
 // wait adds a waiter for an index.

@@ -44,6 +44,13 @@ func (s *Compactions) Postpone() {
 	s.tables++
 }
 
+// busy reports whether a compaction runs, or may have been postponed.
+func (s *Compactions) busy() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.runs > 0 || time.Since(s.last) < compactAfter+compactRetry
+}
+
 // failed takes notice of an error of background work.
 func (s *Compactions) failed(err error) {
 	if pebble.IsCorruptionError(err) {

@@ -110,3 +110,6 @@ func (s *State) Reclaim(full bool) (rewrote bool) {
 	}
 	return rewrote
 }
+
+// Compacting reports whether the files of the rows are being replaced. Any goroutine may call it.
+func (s *State) Compacting() bool { return s.present().Compacting() }

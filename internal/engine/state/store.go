@@ -66,6 +66,8 @@ type Store interface {
 	// results are about the time since the last call. rewrote says that copies hold space that would be free without
 	// them. pinned says the same of the open snapshots.
 	Reclaim(full bool) (rewrote, pinned bool)
+	// Compacting reports whether the files of the rows are being replaced. A copy would then hold the old ones.
+	Compacting() bool
 	// Keep returns a copy of the present rows.
 	Keep() (Copy, error)
 	// Kept returns the newest copy of an earlier process, or nil.
@@ -213,6 +215,9 @@ func (m *Memory) Size() int64 { return m.size.Load() }
 
 // Reclaim does nothing.
 func (m *Memory) Reclaim(bool) (rewrote, pinned bool) { return false, false }
+
+// Compacting returns false.
+func (m *Memory) Compacting() bool { return false }
 
 // Keep copies the rows.
 func (m *Memory) Keep() (Copy, error) {

@@ -163,7 +163,7 @@ func (c *catchup) prepare() (err error) {
 // idle, but for less than afterReplay.
 const (
 	bulkLog     = 32 << 20
-	afterReplay = 6 * time.Second
+	afterReplay = 3 * time.Second
 )
 
 // catchupRun has the measurements of one run.
