@@ -84,7 +84,7 @@ func (c *Core) sendAppend(b *batch, m *raftpb.Message) {
 		return
 	case p.match == 0:
 	case c.spare(to) && c.replicates(to):
-		p.delayed = delay(m)
+		p.delayed, p.sparedAt = delay(m), c.now
 		return
 	case !c.crowds(to) || c.asked(to, awaitTime):
 	case c.fanout.sent < appendsPerTick:

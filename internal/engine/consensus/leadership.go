@@ -55,6 +55,7 @@ type peer struct {
 	grewAt     uint64         // tick in which match last grew
 	beatAt     uint64         // tick of the last heartbeat to a member without a vote; 0: none
 	askedAt    uint64         // tick of its last write or strong read; 0: never
+	sparedAt   uint64         // tick in which an append to it was last delayed because it was a spare voter; 0: never
 	transfer   transfer
 	delayed    *delayed // nil: no append waits
 	demoted    bool     // it has lost its vote in this leadership
@@ -181,7 +182,7 @@ func (c *Core) look() {
 		if pr.State == tracker.StateReplicate {
 			delete(c.joining, id)
 		}
-		logCurrent := pr.State == tracker.StateReplicate && p.match+codec.BlockEntries >= c.commit
+		logCurrent := pr.State == tracker.StateReplicate && c.trails(p) <= codec.BlockEntries
 		machineCurrent := c.reported(p) && p.caughtUp
 		ready := c.active(id) && logCurrent && machineCurrent
 		switch {
@@ -191,6 +192,16 @@ func (c *Core) look() {
 			p.readyAt = c.now
 		}
 	})
+}
+
+// trails returns the number of committed entries that a member's log lacks. A spare voter gets its appends late, so only
+// the entries that were committed before the previous tick count for it.
+func (c *Core) trails(p *peer) codec.Index {
+	due := c.commit
+	if p.sparedAt != 0 && c.now-p.sparedAt <= 1 {
+		due = c.pace[max(0, len(c.pace)-2)]
+	}
+	return due - min(due, p.match)
 }
 
 // caughtUp reports whether a machine at index applied is at most machineLag or

@@ -262,6 +262,7 @@ func (c *Core) tenured() bool { return c.now-c.since >= c.cfg.ticks(tenure) }
 
 func (c *Core) transfer(to codec.RaftID) {
 	c.cfg.Logger.Info("handing leadership over", "peer", string(c.peerOf(to)))
+	c.release(c.peers[to]) // the library waits until the voter has the whole log
 	c.rn.TransferLeader(uint64(to))
 }
 
@@ -293,7 +294,7 @@ func (c *Core) successor(fit func(codec.Member) bool) (successor codec.RaftID, o
 // a moment later.
 func (c *Core) ready(m codec.Member) (a codec.Answer, ready bool) {
 	p := c.peer(m.RaftID)
-	switch trails := c.commit - min(c.commit, p.match); {
+	switch trails := c.trails(p); {
 	case p.readyAt != 0:
 		return a, true
 	case !c.active(m.RaftID):

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -225,4 +226,57 @@ func TestPausedSpareVoterGoesOn(t *testing.T) {
 			require.GreaterOrEqual(t, n.nodes[3].core.last(), end)
 		})
 	}
+}
+
+// burst commits one batch with more entries than a member may lack otherwise.
+func burst(t *testing.T, n *network) {
+	require.NoError(t, n.leader().core.Propose(slices.Repeat([][]byte{{1}}, 2*codec.BlockEntries)))
+	n.pump(n.leader())
+	n.settle()
+}
+
+// A spare voter gets the lead without a review, whether its append still waits or is on its way.
+func TestSpareVoterGetsTheLead(t *testing.T) {
+	requests := map[string]func(*testing.T, *Core){
+		"transfer": func(t *testing.T, c *Core) {
+			require.Equal(t, unavailable("leadership is being handed over"), c.Transfer(3))
+		},
+		"hand-over": func(t *testing.T, c *Core) {
+			c.Prefer(map[codec.PeerID]int{peerName(2): 1})
+			require.NoError(t, c.HandOver(nil))
+		},
+	}
+	for name, request := range requests {
+		for _, reviews := range []int{0, 2} {
+			t.Run(fmt.Sprint(name, reviews), func(t *testing.T) {
+				n := trio(t)
+				n.ticks(2 * electionTicks)
+				busy(t, n, 2)
+				l := n.leader()
+				burst(t, n)
+				l.core.Tick()
+				for range reviews {
+					n.review()
+				}
+				require.Greater(t, l.core.commit, n.nodes[3].core.last()+codec.BlockEntries)
+				request(t, l.core)
+				n.pump(l)
+				n.settle()
+				require.Equal(t, codec.RaftID(3), n.leader().id)
+			})
+		}
+	}
+}
+
+func TestStalledSpareVoterDoesNotGetTheLead(t *testing.T) {
+	n := trio(t)
+	n.ticks(2 * electionTicks)
+	busy(t, n, 2)
+	n.sever(3, true)
+	for range 2 {
+		burst(t, n)
+		busy(t, n, raceEvery)
+		n.ticks(1)
+	}
+	n.requireRefused(t, "is catching up", transferring(3))
 }
