@@ -148,12 +148,13 @@ func (c *tlsConn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// joiningConn joins the writes between hold and send.
+// joiningConn joins the writes between hold and send. After a failed send all writes fail: TLS takes the lost records for sent.
 type joiningConn struct {
 	net.Conn
 
-	mu   sync.Mutex // a reader of TLS may write too
-	held *[]byte    // nil: writes pass
+	mu     sync.Mutex // a reader of TLS may write too
+	held   *[]byte    // nil: writes pass
+	failed error      // of a send
 }
 
 var joinBuffers = sync.Pool{New: func() any { return new([]byte) }}
@@ -169,6 +170,9 @@ func (c *joiningConn) hold() {
 func (c *joiningConn) Write(b []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.failed != nil {
+		return 0, c.failed
+	}
 	if c.held == nil {
 		return c.Conn.Write(b)
 	}
@@ -183,8 +187,10 @@ func (c *joiningConn) send() error {
 	if c.held = nil; held == nil {
 		return nil
 	}
-	_, err := c.Conn.Write(*held)
+	if c.failed == nil {
+		_, c.failed = c.Conn.Write(*held)
+	}
 	*held = (*held)[:0]
 	joinBuffers.Put(held)
-	return err
+	return c.failed
 }

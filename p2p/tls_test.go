@@ -9,6 +9,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os"
 	"testing"
 	"time"
 
@@ -170,4 +171,21 @@ func TestTLSJoinsRecords(t *testing.T) {
 	require.NoError(t, out.Close())
 	_, err := out.Write(make([]byte, 64<<10))
 	require.ErrorIs(t, err, net.ErrClosed)
+}
+
+// A failed write may have sent a part of a record, so no record may follow it.
+func TestTLSWritesNothingAfterAFailure(t *testing.T) {
+	for _, size := range []int{12, 64 << 10} {
+		node, other := ownTLS(t, 1), ownTLS(t, 2)
+		dialed, accepted := sockets(t)
+		out, in := shakeHands(t, node, other, other.id, dialed, accepted)
+		require.NoError(t, errors.Join(out.err, in.err))
+		go func() { _, _ = io.Copy(io.Discard, accepted) }()
+		require.NoError(t, out.SetWriteDeadline(time.Unix(1, 0)))
+		_, err := out.Write(make([]byte, 64<<10))
+		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+		require.NoError(t, out.SetWriteDeadline(time.Time{}))
+		_, err = out.Write(make([]byte, size))
+		require.ErrorIs(t, err, os.ErrDeadlineExceeded, "%d bytes", size)
+	}
 }
