@@ -17,12 +17,17 @@ const (
 	maxPageFile = 1 << 30
 	// pageFileFloor is the free space, in bytes, that a page file leaves on the disk.
 	pageFileFloor = 2 << 30
+	// writebackEvery is the number of bytes after which a page file begins to write its dirty pages to the disk. Many
+	// dirty pages would stall the syncs of the log.
+	writebackEvery = 1 << 20
+	// fullSyncEvery replaces writebackEvery on a file system that cannot begin to write without waiting for the disk.
+	fullSyncEvery = 8 << 20
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// pageFile is a state.PageCache in a file. It has the first pages of a copy, as far as there was room for them. The file is
-// never synced, and no later process reads it: the places of the pages are only in memory.
+// pageFile is a state.PageCache in a file. It has the first pages of a copy, as far as there was room for them. The file need
+// not be durable, because no later process reads it: the places of the pages are only in memory.
 type pageFile struct {
 	fs  *database.FS
 	dir string
@@ -31,6 +36,9 @@ type pageFile struct {
 	pages []filedPage
 	size  int64 // bytes of the pages
 	ended bool  // a page was not added, so no later one is
+
+	writtenBack int64 // size at the last writeback
+	waits       bool  // the last writeback was a full sync
 }
 
 type filedPage struct {
@@ -61,7 +69,18 @@ func (p *pageFile) write(page []byte) (err error) {
 			return err
 		}
 	}
-	_, err = p.file.WriteAt(page, p.size)
+	if _, err = p.file.WriteAt(page, p.size); err != nil {
+		return err
+	}
+	return p.writeBack(p.size + int64(len(page)))
+}
+
+// writeBack begins to write the file to the disk if enough of it is dirty. The pages stay in the page cache.
+func (p *pageFile) writeBack(size int64) (err error) {
+	if dirty := size - p.writtenBack; dirty >= fullSyncEvery || dirty >= writebackEvery && !p.waits {
+		p.writtenBack = size
+		p.waits, err = p.file.SyncTo(size)
+	}
 	return err
 }
 
