@@ -36,12 +36,13 @@ const (
 	doClock                       // A's wall clock is ahead by Delay, or behind
 	doLink                        // A has another Link
 	doPriority                    // an operator changes the priority of A
+	doRush                        // clients of A write without a pause, while the network and the disks are quick
 )
 
 var actionNames = [...]string{
 	"start", "fill", "crash", "crash all", "pause", "cut", "partition", "bridge", "weather", "break disk", "slow disk",
 	"slow provider", "lying provider", "forging provider", "wipe", "leave", "hand over", "restrict", "expel", "set right", "backup", "wrong clock",
-	"other link", "set priority",
+	"other link", "set priority", "rush",
 }
 
 // Action is something that is done to the members.
@@ -177,6 +178,8 @@ func (w *World) act(a Action) {
 		later(func() { m.wallAhead = 0 })
 	case doPriority:
 		m.setPriority(codec.Priority(a.Mask % 3))
+	case doRush:
+		w.rush(m, a.For)
 	case doLink:
 		w.net.uplinks[a.A].Link = a.Link
 		later(func() { w.net.uplinks[a.A].Link = w.scenario.linkOf(a.A) })

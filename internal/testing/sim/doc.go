@@ -29,6 +29,8 @@
 // a link for a while. The rates are low, so that small messages fill the queues.
 // TestGivenLinks shows a scenario with links that are set by hand.
 //
+// In some of the other seeds, short rushes of quick writes give the leader spare voters just before a fault.
+//
 // A crash keeps some of the writes that were not synced, oldest first. It comes at once,
 // or at a stage of the member's work: before or after a write, a message, or a batch for
 // the machine.

@@ -262,7 +262,7 @@ func (m *member) serve(rate int64) {
 
 // syncTime returns a random duration for a sync.
 func (m *member) syncTime() time.Duration {
-	d := time.Duration(m.dice.Int64N(int64(2 * time.Millisecond)))
+	d := m.w.hurried(time.Duration(m.dice.Int64N(int64(2 * time.Millisecond))))
 	if m.slowSync > 0 {
 		d += time.Duration(m.dice.Int64N(int64(m.slowSync)))
 	}

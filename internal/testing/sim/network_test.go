@@ -36,6 +36,8 @@ type link struct {
 	heartbeats flow // they overtake the datagrams
 
 	arrivingAt time.Duration // when the receiver was last told that a frame arrives
+	appended   uint64        // end of the last append with entries in a rush
+	appendedAt time.Duration // when that append was sent
 }
 
 // pair is the bond of two members: an authenticated connection.
@@ -101,7 +103,7 @@ func (n *network) distance(a, b *member) time.Duration {
 
 // delay returns a random delay for a message that has left its uplink.
 func (n *network) delay(from, to *member) time.Duration {
-	return n.distance(from, to) + spread(n.link(from, to).dice, n.weather.delayMin, n.weather.delayMax)
+	return n.distance(from, to) + n.w.hurried(spread(n.link(from, to).dice, n.weather.delayMin, n.weather.delayMax))
 }
 
 // ping measures the queues between two members, now and then each second. The result falls at once and rises slowly.

@@ -125,6 +125,7 @@ func (p *process) SendRaft(to codec.PeerID, from, id codec.RaftID, m codec.Messa
 	p.gives(w.byPeer[to], "a frame of a Raft stream")
 	open, data := codec.RaftOpen{From: from, To: id}, w.encode(m)
 	l := w.net.link(p.m, w.byPeer[to])
+	w.countSpare(l, m)
 	f := &l.datagrams
 	if droppable {
 		f = &l.heartbeats

@@ -114,7 +114,7 @@ func (p *process) Go(f func()) { p.after(p.short(), f) }
 
 // short returns a random time that a message waits in a mailbox.
 func (p *process) short() time.Duration {
-	return time.Duration(p.m.dice.Int64N(int64(200 * time.Microsecond)))
+	return p.m.w.hurried(time.Duration(p.m.dice.Int64N(int64(200 * time.Microsecond))))
 }
 
 // End handles the end of the group on this node. Errors that faults can cause are

@@ -111,6 +111,7 @@ func Draw(seed uint64) Scenario {
 	d.clocks(&s)
 	d.links(&s)
 	d.priorities(&s)
+	d.rushes(&s)
 	slices.SortStableFunc(s.Actions, func(a, b Action) int { return cmp.Compare(a.At, b.At) })
 	return s
 }

@@ -148,7 +148,7 @@ var rare = []string{
 	"outline", "old rows reused", "old row with the right fingerprint",
 	"prune", "state from others", "rebase", "founding by a list", "replacement", "return after a removal", "restricted", "expelled", "right changed",
 	"crash all", "revoked", "write of a reader", "range deletion rejected", "expelled node refused", "recovery", "restoration",
-	"other link", "set priority", "transfer stays", "crashing leader", "full queue",
+	"other link", "set priority", "transfer stays", "crashing leader", "full queue", "spare voter",
 }
 
 // TestSimRepeats: a seed gives the same run again.

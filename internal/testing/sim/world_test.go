@@ -38,6 +38,8 @@ type World struct {
 	kept    bool   // the row of keepKey is written
 	backup  []byte // of the restricted group; nil: there is none
 
+	rushUntil time.Duration // end of the last rush
+
 	decided      decided
 	history      history
 	terms        map[codec.Term]codec.RaftID
