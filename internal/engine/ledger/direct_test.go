@@ -2,8 +2,13 @@ package ledger
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
 	"math"
 	"math/rand/v2"
+	"path"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -97,6 +102,125 @@ func TestDirectOfSealed(t *testing.T) {
 			require.Equal(t, want, l.direct.read(l.store, l.cache.age(), uint64(n), new([]byte)))
 		}
 	})
+}
+
+// openTables is a file system that counts the tables that are open for reading.
+type openTables struct {
+	vfs.FS
+	count atomic.Int32
+}
+
+type openTable struct {
+	vfs.File
+	fs *openTables
+}
+
+func (fs *openTables) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	f, err := fs.FS.Open(name, opts...)
+	if err != nil || path.Ext(name) != ".sst" {
+		return f, err
+	}
+	fs.count.Add(1)
+	return openTable{f, fs}, nil
+}
+
+func (f openTable) Close() error {
+	f.fs.count.Add(-1)
+	return f.File.Close()
+}
+
+// flushedLog returns a ledger whose blocks are in one table, and these blocks.
+func flushedLog(t *testing.T, fs vfs.FS) (l *Ledger, blocks [][]byte) {
+	t.Helper()
+	l = founded(t, fs, 1)
+	grow(t, l, mendLast)
+	require.NoError(t, l.store.db.Flush())
+	for n := range l.Head().Blocks {
+		block, err := l.Block(n)
+		require.NoError(t, err)
+		blocks = append(blocks, block)
+	}
+	return l, blocks
+}
+
+// Wherever a table is damaged, a peer gets the right block or none.
+func TestDirectOfDamagedTable(t *testing.T) {
+	refused := 0
+	for part := range int64(21) {
+		synctest.Test(t, func(t *testing.T) {
+			fs := &openTables{FS: vfs.NewMem()}
+			l, blocks := flushedLog(t, fs)
+			l = reopen(t, l) // the database forgets the blocks
+			levels, err := l.store.db.SSTables(pebble.WithKeyRangeFilter(single(prefixBlock), after(prefixBlock)))
+			require.NoError(t, err)
+			table := slices.Concat(levels...)[0]
+			synctest.Wait()
+			f, err := fs.OpenReadWrite(fmt.Sprintf("%s/%06d.sst", l.store.dir, table.BackingSSTNum), vfs.WriteCategoryUnspecified)
+			require.NoError(t, err)
+			_, err = f.WriteAt([]byte("rot"), int64(table.Size-3)*part/20) // the last part is the footer
+			require.NoError(t, errors.Join(err, f.Close()))
+			for n, want := range blocks {
+				if got, err := l.Encoded(uint64(n), new([]byte)); err != nil {
+					require.ErrorAs(t, err, new(*DamageError))
+					refused++
+				} else {
+					require.True(t, bytes.Equal(want, got), "part %d, block %d", part, n)
+				}
+			}
+			require.NoError(t, l.Close())
+			require.Zero(t, fs.count.Load(), "part %d", part)
+		})
+	}
+	require.Positive(t, refused)
+}
+
+// The database changes while a direct reader has its tables open. In the bubble they do not expire.
+func TestDirectAcrossChanges(t *testing.T) {
+	for name, change := range map[string]func(*testing.T, *Ledger){
+		"mend": func(t *testing.T, l *Ledger) {
+			m, err := l.BeginMend()
+			require.NoError(t, err)
+			defer m.Close()
+			require.NoError(t, m.Finish())
+		},
+		"rebase": func(t *testing.T, l *Ledger) {
+			longer := founded(t, vfs.NewMem(), 1)
+			grow(t, longer, 2*mendLast)
+			base, err := longer.Base(15)
+			require.NoError(t, err)
+			require.NoError(t, l.Rebase(base, nil))
+			grow(t, l, 2*mendLast)
+		},
+		"excise": func(t *testing.T, l *Ledger) {
+			gap := append(numbered(prefixBlock, uint64(4)), 0)
+			require.NoError(t, l.store.db.Excise(t.Context(), pebble.KeyRange{Start: gap, End: append(slices.Clone(gap), 0)}))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				fs := &openTables{FS: vfs.NewMem()}
+				l, _ := flushedLog(t, fs)
+				require.True(t, readsDirectly(l, 0))
+				change(t, l)
+				for range 2 {
+					for n := range l.Head().Blocks {
+						want, wantErr := l.Block(n)
+						got, err := l.Encoded(n, new([]byte))
+						require.Equal(t, wantErr, err)
+						require.Equal(t, n >= l.Held()[0].From, err == nil)
+						require.True(t, bytes.Equal(want, got), "block %d", n)
+					}
+					require.NoError(t, l.store.db.Compact(t.Context(), single(prefixBlock), after(prefixBlock), false))
+					synctest.Wait()
+				}
+				time.Sleep(directTime) // in a bubble
+				synctest.Wait()
+				require.True(t, readsDirectly(l, l.Head().Blocks-1))
+				require.NoError(t, l.Close())
+				require.Zero(t, fs.count.Load())
+			})
+		})
+	}
 }
 
 // BenchmarkEncoded reads a log that is larger than Pebble's cache, as a member does for a peer.
