@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/fxamacker/cbor/v2"
 )
@@ -36,18 +37,27 @@ func Check(m Message) error { return m.check() }
 
 // Encode returns the canonical encoding of m. It fails only on a value that Decode
 // would refuse, or that exceeds its limit.
-func Encode(m Message) ([]byte, error) {
+func Encode(m Message) ([]byte, error) { return appendMessage(nil, m) }
+
+// appendMessage appends what Encode returns. After an error it returns nil.
+func appendMessage(dst []byte, m Message) ([]byte, error) {
 	if err := m.check(); err != nil {
 		return nil, fmt.Errorf("encode %v: %w", m.frameType(), err)
 	}
-	data, err := encMode.Marshal(m)
-	if err != nil {
-		return nil, fmt.Errorf("encode %v: %w", m.frameType(), err)
+	start := len(dst)
+	if batch, ok := m.(*RaftBatch); ok {
+		dst = batch.append(slices.Grow(dst, batch.size()))
+	} else {
+		buf := bytes.NewBuffer(dst)
+		if err := encMode.MarshalToBuffer(m, buf); err != nil {
+			return nil, fmt.Errorf("encode %v: %w", m.frameType(), err)
+		}
+		dst = buf.Bytes()
 	}
-	if limit := m.frameType().Limit(); len(data) > limit {
-		return nil, fmt.Errorf("encode %v: %d bytes, at most %d are allowed", m.frameType(), len(data), limit)
+	if size, limit := len(dst)-start, m.frameType().Limit(); size > limit {
+		return nil, fmt.Errorf("encode %v: %d bytes, at most %d are allowed", m.frameType(), size, limit)
 	}
-	return data, nil
+	return dst, nil
 }
 
 // Decode decodes the canonical encoding of a message into m, which must be a pointer to
@@ -59,7 +69,13 @@ func Decode(data []byte, m Message) error {
 	if len(data) > t.Limit() {
 		return fmt.Errorf("%w: %v of %d bytes, at most %d are allowed", ErrMessage, t, len(data), t.Limit())
 	}
-	if err := decodeCanonical(data, m); err != nil {
+	var err error
+	if batch, ok := m.(*RaftBatch); ok {
+		err = batch.decode(data)
+	} else {
+		err = decodeCanonical(data, m)
+	}
+	if err != nil {
 		return fmt.Errorf("%w: %v: %w", ErrMessage, t, err)
 	}
 	return nil

@@ -3,6 +3,7 @@ package codec
 import (
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // Index is the position of an entry in the log. The first entry has index 1; 0
@@ -106,7 +107,8 @@ var ErrCommand = errors.New("bad command envelope")
 
 // AppendCommand appends the envelope [session, seq, low, payload] to dst.
 func AppendCommand(dst []byte, c Command) []byte {
-	dst = appendCBORHead(dst, cborArray, 4)
+	const commandHead = 1 + 4*9 // the most that is not payload
+	dst = appendCBORHead(slices.Grow(dst, commandHead+len(c.Payload)), cborArray, 4)
 	dst = appendCBORHead(dst, cborUint, uint64(c.Session))
 	dst = appendCBORHead(dst, cborUint, c.Seq)
 	dst = appendCBORHead(dst, cborUint, c.Low)

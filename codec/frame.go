@@ -150,12 +150,12 @@ func AppendFrameHead(dst []byte, t FrameType, size int) []byte {
 
 // AppendFrame appends a whole frame with m.
 func AppendFrame(dst []byte, m Message) ([]byte, error) {
-	body, err := Encode(m)
+	frame, err := appendMessage(AppendFrameHead(dst, m.frameType(), 0), m)
 	if err != nil {
 		return dst, err
 	}
-	dst = AppendFrameHead(dst, m.frameType(), len(body))
-	return append(dst, body...), nil
+	AppendFrameHead(frame[:len(dst)], m.frameType(), len(frame)-len(dst)-FrameHead) // in place
+	return frame, nil
 }
 
 // ReadFrame reads one frame of an allowed type. It checks the length against the type's

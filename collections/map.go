@@ -84,9 +84,7 @@ func (m *Map[K, V]) Get(v machine.View, k K) (x V, ok bool) {
 // Lifetime returns the time until the row of k expires, and whether k is in the map. The time is 0 only if the row never
 // expires. Lifetime reads one row.
 func (m *Map[K, V]) Lifetime(v machine.View, k K) (left time.Duration, ok bool) {
-	tx, key := m.tx(v), m.key(k)
-	_, ok = tx.Get(key)
-	return tx.Left(key), ok
+	return m.tx(v).Lifetime(m.key(k))
 }
 
 // Set stores x under k. The row never expires, even if the one that it replaces had a lifetime. Set writes one row and

@@ -3,6 +3,7 @@ package p2p
 import (
 	"bufio"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -156,11 +157,21 @@ func (s *stream) next(one ...codec.Message) (codec.Message, error) {
 		s.checkReset(err)
 		return nil, err
 	}
-	_ = s.SetReadDeadline(time.Now().Add(s.group.net.wait.frame))
-	m, body, err := receiveOne(&frameReader{stream: s, toldAt: time.Now()}, s.in, one...)
-	_ = s.SetReadDeadline(time.Time{})
+	from := io.Reader(s.r)
+	if !s.hasFrame() {
+		_ = s.SetReadDeadline(time.Now().Add(s.group.net.wait.frame))
+		defer s.SetReadDeadline(time.Time{}) //nolint:errcheck // it fails only on a closed stream
+		from = &frameReader{stream: s, toldAt: time.Now()}
+	}
+	m, body, err := receiveOne(from, s.in, one...)
 	s.in = keep(body)
 	return m, err
+}
+
+// hasFrame reports whether a whole frame has arrived. Most frames arrive at once, and need no timer.
+func (s *stream) hasFrame() bool {
+	data, _ := s.r.Peek(s.r.Buffered())
+	return len(data) >= codec.FrameHead && uint64(len(data)-codec.FrameHead) >= uint64(binary.BigEndian.Uint32(data[1:]))
 }
 
 // arrivingEvery is the interval of the calls of stream.arriving.

@@ -12,6 +12,7 @@ import (
 	"github.com/logmesh/logmesh/actors/internal/actortest"
 	"github.com/logmesh/logmesh/actors/provider"
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
 // A member makes a checkpoint before anybody asks for one, and the next one when enough was written.
@@ -116,5 +117,51 @@ func TestImpossibleMark(t *testing.T) {
 			}
 		}
 		t.Error("no checkpoint was made in a minute")
+	})
+}
+
+// changingStore is a store whose size and compactions a test sets.
+type changingStore struct {
+	*state.Memory
+	size                atomic.Int64
+	compacting, rewrote atomic.Bool
+}
+
+func (s *changingStore) Size() int64                         { return s.size.Load() }
+func (s *changingStore) Compacting() bool                    { return s.compacting.Load() }
+func (s *changingStore) Reclaim(bool) (rewrote, pinned bool) { return s.rewrote.Swap(false), false }
+
+// An idle member prepares its checkpoint after its compactions. Later ones leave it alone, unless many rows were deleted.
+func TestPreparedCheckpointOutlivesCompactions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, store := newReplaying(t, 3, 4<<10), &changingStore{Memory: state.NewMemory()}
+		synctest.Wait()
+		_, err := x.state.Replace(time.Now(), store)
+		require.NoError(t, err)
+		var offered atomic.Pointer[codec.Checkpoint]
+		offered.Store(&codec.Checkpoint{})
+		x.replay.checkpoints.least, x.replay.checkpoints.offered = 1, func() codec.Checkpoint { return *offered.Load() }
+		later := func() []any {
+			time.Sleep(time.Minute) // in a bubble
+			return x.others.Take()
+		}
+		store.size.Store(1000)
+		store.compacting.Store(true)
+		x.store(0, 3)
+		require.Empty(t, later())
+
+		time.Sleep(upkeepEvery * 3 / 4) // in a bubble
+		store.compacting.Store(false)
+		time.Sleep(upkeepEvery) // in a bubble
+		made := actortest.OfType[provider.CheckpointMade](x.others.Take())
+		require.Len(t, made, 1)
+		offered.Store(&made[0].Checkpoint.Checkpoint)
+
+		store.size.Store(800)
+		store.rewrote.Store(true)
+		require.Empty(t, later())
+
+		store.size.Store(700)
+		require.Contains(t, later(), provider.SpaceWanted{MaxIdle: preparedIdle})
 	})
 }

@@ -226,9 +226,16 @@ func (x *execution) fill(b *state.Batch, now time.Time) {
 // start runs a batch in the background.
 func (x *execution) start(b *state.Batch) {
 	x.batch = b
-	began := x.env.Sched.Now()
+	began, left := x.env.Sched.Now(), b.Remaining()
+	if x.near {
+		left = state.Share(left)
+	}
+	over := func() bool {
+		left--
+		return left <= 0 || x.env.Sched.Now().Sub(began) >= batchTime
+	}
 	x.env.Sched.Go(func() {
-		if b.Run(func() bool { return x.env.Sched.Now().Sub(began) >= batchTime }) {
+		if b.Run(over) {
 			x.env.Post(func() { x.executed(b) })
 		}
 	})

@@ -95,3 +95,27 @@ func TestWaitingBatchAfterLostLead(t *testing.T) {
 		require.Equal(t, 1, x.state.Applied(), "clients repeat the earlier requests")
 	})
 }
+
+// Near voters get the writes of many writers in several batches, which overlap in their rounds.
+func TestManyWritersShareBatches(t *testing.T) {
+	for near, want := range map[bool][]int{true: {64, 64, 73}, false: {200}} {
+		synctest.Test(t, func(t *testing.T) {
+			x, first := newWaiting(t)
+			if !near {
+				x.commit([]Proposal{first})
+				time.Sleep(time.Second) // in a bubble
+				x.proposals()
+			}
+			m := Execute{Peer: actortest.Self, Reply: func(codec.Answer) {}, Near: near}
+			for seq := range uint64(200) {
+				m.Commands = append(m.Commands, codec.AppendCommand(nil, codec.Command{Session: session, Seq: 3 + seq, Low: 1, Payload: actortest.Echo("write")}))
+			}
+			x.Send(m)
+			var sizes []int
+			for _, p := range x.proposals() {
+				sizes = append(sizes, len(p.Commands))
+			}
+			require.Equal(t, want, sizes)
+		})
+	}
+}

@@ -81,7 +81,9 @@ func (d *Driver) Work() (again bool, err error) {
 	d.commands, d.refused = nil, nil
 	if r, ok := d.core.Early(); ok {
 		d.give(&r)
-		d.port.Publish()
+		if onlySends := len(r.Committed)+len(r.Reads)+len(r.Dropped) == 0; !onlySends || !d.core.leading() { // new entries are published when they are saved
+			d.port.Publish()
+		}
 	}
 	if d.saving != nil {
 		return false, nil

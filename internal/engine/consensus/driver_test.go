@@ -107,7 +107,7 @@ func TestDriverOrder(t *testing.T) {
 	again, err := d.Work()
 	require.NoError(t, err)
 	require.False(t, again)
-	require.Equal(t, []string{"send MsgApp, 6 entries", "send MsgApp, 6 entries", "publish", "hand to the saver"}, x.take())
+	require.Equal(t, []string{"send MsgApp, 6 entries", "send MsgApp, 6 entries", "hand to the saver"}, x.take())
 
 	require.True(t, d.Saving())
 	for _, id := range n.ids() { // the others acknowledge while our disk works

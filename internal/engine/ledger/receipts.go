@@ -78,7 +78,9 @@ func receiptName(kind int, number uint64) string {
 	return fmt.Sprintf("%06d.log", number)
 }
 
-func receiptKey(kind, turn int) []byte { return fmt.Appendf(nil, "%s %d %d", syncedFile, kind, turn) }
+func receiptKey(kind, turn int) []byte {
+	return append([]byte(syncedFile), ' ', "01"[kind], ' ', "01"[turn])
+}
 
 // readReceipts returns the intact receipts in dir.
 func readReceipts(disk vfs.FS, dir string) (receipts [receiptKinds][2]receipt, err error) {

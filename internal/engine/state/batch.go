@@ -67,9 +67,6 @@ type job struct {
 	late   bool   // it cannot wait any more
 }
 
-// commandHead is room for what a command has besides its payload, in bytes.
-const commandHead = 40
-
 // Full reports whether the batch should take no more requests.
 func (b *Batch) Full() bool { return b.size >= maxBatch }
 
@@ -304,7 +301,7 @@ func (b *Batch) finish(j *job, e Entry) {
 		e.Result, e.Answer, e.Writes = ResultRejected, value.EncodeError(err), nil
 		c.Payload = e.append(nil)
 	}
-	d := pending{request: request{c.Session, c.Seq}, batch: b, command: codec.AppendCommand(make([]byte, 0, len(c.Payload)+commandHead), c), writes: e.Writes}
+	d := pending{request: request{c.Session, c.Seq}, batch: b, command: codec.AppendCommand(nil, c), writes: e.Writes}
 	b.made += len(d.command)
 	b.hash, b.buf = next(b.hash, d.command, b.buf)
 	b.version++

@@ -6,8 +6,10 @@ import "time"
 // as twenty writes in it.
 const (
 	// A batch of this size does not wait: it is worth its round, and further ones should overlap with it.
-	fullRequests = 128
+	fullRequests = 64
 	fullBytes    = 128 << 10
+	// stages is how many batches of many writers should be on their way: in execution, in the log, in replay, and answered.
+	stages = 4
 
 	// roundTime is the longest wait for the end of a round, from its start.
 	roundTime = 10 * time.Millisecond
@@ -67,4 +69,13 @@ func (r *Rounds) Ended(now time.Time, queued Load) {
 		r.expected = min(r.flying-r.flying/10, fullRequests-r.queued)
 	}
 	r.flying = 0
+}
+
+// Share returns how many of the waiting requests the next batch should run. If one batch had all writers, each stage of
+// its round would wait for the one before, and processors would be idle.
+func Share(requests int) int {
+	if requests < fullRequests+fullRequests/2 {
+		return requests
+	}
+	return max(fullRequests, requests/stages)
 }

@@ -145,14 +145,20 @@ func (t *Tx) get(key string) (expires int64, data []byte, ok bool) {
 	return expires, data, ok
 }
 
-// Left reads a row, and returns its remaining lifetime. It returns 0 if the row never expires or does not exist.
-// For a row that the transaction has written, it returns the lifetime that was passed to Set.
+// Left is the first result of Lifetime.
 func (t *Tx) Left(key string) time.Duration {
-	expires, _, _ := t.get(key)
+	left, _ := t.Lifetime(key)
+	return left
+}
+
+// Lifetime reads a row, and returns its remaining lifetime and whether it exists. The lifetime is 0 if the row never expires or
+// does not exist. For a row that the transaction has written, it is the lifetime that was passed to Set.
+func (t *Tx) Lifetime(key string) (left time.Duration, ok bool) {
+	expires, _, ok := t.get(key)
 	if expires == 0 || t.wrote(key) {
-		return time.Duration(expires)
+		return time.Duration(expires), ok
 	}
-	return max(time.Duration(expires-t.Now.UnixNano()), 1)
+	return max(time.Duration(expires-t.Now.UnixNano()), 1), ok
 }
 
 // Set writes a row. It expires when the commit is a duration ago; 0 means never.

@@ -23,12 +23,12 @@ var (
 	rows    = collections.NewMap[string, []byte](Machine, "kv")
 
 	put = machine.Define(Machine, "put", func(tx *machine.Tx, p Pair) (existed bool, err error) {
-		_, existed = rows.Get(tx, p.Key)
+		_, existed = rows.Lifetime(tx, p.Key) // it does not decode the value
 		rows.Set(tx, p.Key, p.Value)
 		return existed, nil
 	})
 	remove = machine.Define(Machine, "delete", func(tx *machine.Tx, key string) (existed bool, err error) {
-		if _, existed = rows.Get(tx, key); existed {
+		if _, existed = rows.Lifetime(tx, key); existed {
 			rows.Delete(tx, key)
 		}
 		return existed, nil
