@@ -256,7 +256,7 @@ func (r *replayer) apply(entries []codec.Entry) {
 	}
 }
 
-// applyAll applies entries. Many of them are written in the background, while the next ones are applied. A leader
+// applyAll applies entries. Many or large ones are written in the background, while the next ones are applied. A leader
 // computes on what it has applied, so it waits.
 func (r *replayer) applyAll(entries []codec.Entry) {
 	write, err := r.state.Begin(r.Sched.Now(), entries, r.client.Deliver)
@@ -264,7 +264,7 @@ func (r *replayer) applyAll(entries []codec.Entry) {
 		r.die(err)
 		return
 	}
-	if len(entries) < r.bulk || r.execution.executor.Term() != 0 {
+	if few := len(entries) < r.bulk && sizeOf(entries) < replayChunk/2; few || r.execution.executor.Term() != 0 {
 		r.finish()
 		return
 	}
