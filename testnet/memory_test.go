@@ -63,3 +63,30 @@ func (n *node) peak(t *testing.T) (bytes int64, ok bool) {
 	}
 	return (field("VmHWM") - field("RssFile")) << 10, true
 }
+
+// Nodes in small containers fetch a log and a state that are larger than their memory.
+func TestLargeCatchUpInSmallContainer(t *testing.T) {
+	longtest.Skip(t)
+	first := newNode(t, "a", "--group-key", keyFile(t), "--keep-log", "all")
+	first.start("--found")
+	first.until("leads", online)
+	file := records(t, containerMemory/512, 512)
+	for range 2 { // the log has twice the state's size
+		out, exit := run(t, "kv", "import", file, "--data", first.Dir)
+		require.Zero(t, exit, out)
+	}
+	t.Setenv("GOMEMLIMIT", fmt.Sprint(containerMemory*6/10))
+	for _, keep := range []string{"all", "0"} {
+		n := newNode(t, "keeps-"+keep, "--group-key", first.Flags[1], "--join", first.Ready().Ticket, "--role", "observer", "--keep-log", keep)
+		n.start()
+		st := n.until("has joined", online)
+		agree(t, []*node{first, n})
+		peak, ok := n.peak(t)
+		if !ok {
+			t.Skip("this system does not show what a process uses")
+		}
+		t.Logf("--keep-log %s: the log begins at %d, at most %d MiB", keep, st.Begin, peak>>20)
+		require.Less(t, peak, int64(containerMemory))
+		n.stop()
+	}
+}

@@ -21,7 +21,7 @@ func TestKillReceiver(t *testing.T) {
 		window = 96 // pages that may be on their way
 	)
 	nodes := newGroup(t, 3, func(n *node, _ int) { n.Flags = append(n.Flags, "--keep-log", "1", "--serve-rate", "4MiB") })
-	out, exit := run(t, "kv", "import", records(t, *entries), "--data", nodes[0].Dir)
+	out, exit := run(t, "kv", "import", records(t, *entries, *size), "--data", nodes[0].Dir)
 	require.Zero(t, exit, out)
 	for _, n := range nodes {
 		n.until("has deleted old entries", func(st logmesh.Status) bool { return st.Begin > 0 })

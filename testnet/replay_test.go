@@ -27,7 +27,7 @@ func TestReplay(t *testing.T) {
 	longtest.Skip(t)
 	nodes := newGroup(t, 2)
 	imported := time.Now()
-	out, exit := run(t, "kv", "import", records(t, *entries), "--data", nodes[1].Dir)
+	out, exit := run(t, "kv", "import", records(t, *entries, *size), "--data", nodes[1].Dir)
 	require.Zero(t, exit, out)
 	t.Logf("%d keys imported in %v", *entries, time.Since(imported).Round(time.Millisecond))
 	head := agree(t, nodes)
@@ -69,14 +69,14 @@ func replayed(t *testing.T, n *node, head codec.Index) (seen []logmesh.ReplaySta
 }
 
 // records makes a file of NDJSON for kv import.
-func records(t *testing.T, n int) (path string) {
+func records(t *testing.T, n, size int) (path string) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "records.ndjson")
 	f, err := os.Create(path)
 	require.NoError(t, err)
 	w := bufio.NewWriter(f)
 	for i := range n {
-		_, err := fmt.Fprintf(w, "{\"key\":\"record/%07d\",\"value\":\"%0*d\"}\n", i, *size, i)
+		_, err := fmt.Fprintf(w, "{\"key\":\"record/%07d\",\"value\":\"%0*d\"}\n", i, size, i)
 		require.NoError(t, err)
 	}
 	require.NoError(t, w.Flush())
