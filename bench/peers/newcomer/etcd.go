@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -127,8 +129,31 @@ func (n *node) reach(ctx context.Context, revision int64) (stage.None, error) {
 	return stage.None{}, nil
 }
 
+// A fourth member sometimes has its snapshot, and then computes for ever. Such an attempt does not count.
+const (
+	joinLimit = 30 * time.Second // for each million keys
+	attempts  = 6
+)
+
+var errStuck = errors.New("the fourth member does not finish")
+
 // join returns how long a fourth member needs to have all rows.
 func join(ctx context.Context, w work, dir string) (took time.Duration, err error) {
+	for range attempts {
+		if took, err = joinOnce(ctx, w, dir); !errors.Is(err, errStuck) {
+			break
+		}
+		fmt.Fprintln(os.Stderr, "etcd:", errStuck)
+	}
+	return took, err
+}
+
+func joinOnce(ctx context.Context, w work, dir string) (took time.Duration, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer func() {
+		err = cmp.Or(context.Cause(ctx), err)
+		cancel(nil)
+	}()
 	self, err := os.Executable()
 	if err != nil {
 		return 0, err
@@ -170,6 +195,7 @@ func join(ctx context.Context, w work, dir string) (took time.Duration, err erro
 	if _, err := stage.All[stage.None](s, old, "reach", stage.Same(revision)); err != nil {
 		return 0, err
 	}
+	defer time.AfterFunc(joinLimit*time.Duration(1+(w.Keys-1)/1e6), func() { cancel(errStuck) }).Stop()
 	begun := time.Now()
 	if _, err = stage.Do[stage.None](old[0], "admit", specs[members].Peer); err == nil {
 		_, err = stage.Do[stage.None](late, "start", specs[members])
