@@ -274,3 +274,13 @@ func (discardedFile) SyncTo(int64) (bool, error)  { return false, nil }
 func (discardedFile) Sync() error                 { return nil }
 func (discardedFile) Close() error                { return nil }
 func (discardedFile) Fd() uintptr                 { return vfs.InvalidFd }
+
+// A group may close in the middle of a transfer. The bubble ends only if no goroutine stays.
+func TestUnfinishedTable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := createTable(t, vfs.NewMem(), TableOptions{BlockSize: 1})
+		for i := range byte(3 * queuedPieces) {
+			require.NoError(t, table.Set([]byte{i}, make([]byte, tablePiece)))
+		}
+	})
+}

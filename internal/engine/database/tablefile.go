@@ -10,29 +10,29 @@ import (
 )
 
 const (
-	// tablePiece is the size of the pieces in which a table is written. The sync of a log on the same disk waits for one
-	// piece, so they are small.
-	tablePiece = 256 << 10
-	// tableBuffer has room for a piece and a block of the ledger that completes it.
-	tableBuffer = 2*tablePiece + tablePiece/4
+	// tablePiece is the size of the pieces in which a table is written.
+	tablePiece = 1 << 20
+	// tableBuffer has room for a piece and the block that completes it.
+	tableBuffer = tablePiece + tablePiece/4 + 16*page
 	// queuedPieces is how many pieces may wait for the disk, which then need not wait for the next one.
-	queuedPieces = 8
+	queuedPieces = 3
 	// page is the alignment and the unit of direct writes, in memory and in the file.
 	page = 4096
 )
 
-// tableFile writes a table. One goroutine writes its pieces to the disk, one at a time, while the next ones are made.
+// tableFile writes a table. Its pieces go to the disk one at a time, while the next ones are made. Each has a goroutine that
+// waits for the one before, so none stays behind a table that is never finished.
 //
 // If possible, the writes bypass the page cache. A table is written once and not read
 // soon, and the copy to the cache may cost more processor time than all other work on
 // its blocks.
 type tableFile struct {
-	buf    []byte // not written yet; append to it, and call flush
-	pieces chan []byte
+	buf    []byte                // not written yet; append to it, and call flush
+	queue  chan struct{}         // has a token for each piece that is not written yet
+	last   chan struct{}         // closed when the last piece is written
 	failed atomic.Pointer[error] // of a write; later pieces are dropped
-	done   chan struct{}         // closed when the goroutine has ended
 
-	// Owned by the goroutine until then.
+	// Owned by the goroutine whose turn it is.
 	file    vfs.File
 	written int64
 	direct  bool // only whole pages may be written
@@ -52,17 +52,8 @@ func putTableBuffer(b []byte) {
 
 // newTableFile returns the file of a table. End it with finish or abort.
 func newTableFile(file vfs.File) *tableFile {
-	t := &tableFile{buf: getTableBuffer(), pieces: make(chan []byte, queuedPieces), done: make(chan struct{}), file: file}
-	t.direct = setDirect(file, true)
-	go func() {
-		defer close(t.done)
-		for piece := range t.pieces {
-			if t.err() == nil {
-				t.write(piece)
-			}
-			putTableBuffer(piece)
-		}
-	}()
+	t := &tableFile{buf: getTableBuffer(), queue: make(chan struct{}, queuedPieces), last: make(chan struct{}), file: file, direct: setDirect(file, true)}
+	close(t.last)
 	return t
 }
 
@@ -72,9 +63,23 @@ func (t *tableFile) flush() error {
 		whole := len(t.buf) / page * page
 		piece := t.buf[:whole]
 		t.buf = append(getTableBuffer(), t.buf[whole:]...)
-		t.pieces <- piece
+		t.enqueue(piece)
 	}
 	return t.err()
+}
+
+func (t *tableFile) enqueue(piece []byte) {
+	t.queue <- struct{}{}
+	before, done := t.last, make(chan struct{})
+	t.last = done
+	go func() {
+		if <-before; t.err() == nil {
+			t.write(piece)
+		}
+		putTableBuffer(piece)
+		<-t.queue
+		close(done)
+	}()
 }
 
 func (t *tableFile) err() error {
@@ -90,7 +95,11 @@ func (t *tableFile) write(piece []byte) {
 	}
 	n, err := t.file.Write(piece)
 	t.written += int64(n)
-	if err == nil && !t.direct && !t.waits {
+	switch {
+	case err != nil:
+	case t.direct: // the disk's own cache has the piece, and the next sync of a log on that disk would wait for all such pieces
+		err = t.file.SyncData()
+	case !t.waits:
 		t.waits, err = t.file.SyncTo(t.written)
 	}
 	if err != nil {
@@ -105,8 +114,9 @@ func paged(p []byte) bool {
 
 // finish writes the rest, and syncs and closes the file.
 func (t *tableFile) finish() error {
-	t.pieces <- t.buf
-	t.stop()
+	t.enqueue(t.buf)
+	t.buf = nil
+	<-t.last
 	err := t.err()
 	if err == nil {
 		err = t.file.Sync()
@@ -115,13 +125,6 @@ func (t *tableFile) finish() error {
 }
 
 func (t *tableFile) abort() {
-	t.stop()
+	<-t.last
 	_ = t.file.Close() // the table is of no use
-}
-
-// stop waits until the queued pieces are written.
-func (t *tableFile) stop() {
-	close(t.pieces)
-	<-t.done
-	t.buf = nil
 }
