@@ -148,7 +148,7 @@ func (c *tlsConn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// joiningConn joins the writes between hold and send. After a failed send all writes fail: TLS takes the lost records for sent.
+// joiningConn joins the writes between hold and send. After a failed send all writes fail: TLS assumes that the lost records were sent.
 type joiningConn struct {
 	net.Conn
 

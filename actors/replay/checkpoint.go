@@ -60,7 +60,7 @@ type checkpoints struct {
 	took           time.Duration // how long the last one took
 	backoffUntil   time.Time     // no checkpoint is made before, so that requests cannot keep this node busy
 	tightUntil     time.Time     // no checkpoint is prepared before, and unused ones are discarded; see freeSpace
-	size           int64         // of the state when it was last copied
+	size           int64         // of the state when the last checkpoint was begun
 	oldCopyHandled bool          // the copy of the rows that the last run of the process may have left was used or deleted
 
 	cutting chan struct{}                    // closed when no goroutine reads the copy any more
@@ -152,7 +152,7 @@ func commonIndex(at, growth codec.Index, within float64) codec.Index {
 
 // freeSpace gives up the checkpoints that no member reads, if the disk is full or tables were rewritten, now or lately. Their
 // links keep the files of deleted rows on the disk. Members rewrite tables at different times, and would then lack a common
-// checkpoint. So on a disk with room, a prepared one goes only after many deletions, which all members see.
+// checkpoint. So on a disk with room, a prepared one goes only when the files have shrunk much, as after many deletions.
 func (c *checkpoints) freeSpace(full, rewrote bool) {
 	now := c.env.Sched.Now()
 	idle, pause := tightIdle, tightIdle
@@ -218,13 +218,12 @@ func (c *checkpoints) reached() {
 		c.env.Logger.Warn("the state was not copied for a member that needs it", "err", err)
 		return
 	}
-	c.size = c.state.Size()
 	c.cut(rows, c.state.At(), 0)
 }
 
 // cut makes a checkpoint of copied rows in the background, and gives it to the provider.
 func (c *checkpoints) cut(rows state.Copy, at state.Position, tries int) {
-	c.making = at.Index
+	c.making, c.size = at.Index, c.state.Size()
 	began := c.env.Sched.Now()
 	end := func(err error) {
 		now := c.env.Sched.Now()

@@ -16,7 +16,7 @@ type gather struct {
 // hold returns false if replay should apply the entries that it has. Otherwise it lets replay continue after gatherTime.
 func (g *gather) hold() bool {
 	r := g.replay
-	if !g.more || r.shared.Queued() >= min(replayChunk, r.shared.credit.limit/2) {
+	if leads := r.execution.executor.Term() != 0; !g.more || leads || r.shared.Queued() >= min(replayChunk, r.shared.credit.limit/2) {
 		if g.stop != nil {
 			g.stop()
 			g.stop = nil

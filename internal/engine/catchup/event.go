@@ -99,8 +99,8 @@ type (
 		First  uint64
 		Blocks [][]byte
 		Leaves []codec.Hash
-		// Followed says that further blocks will follow soon: they have arrived already, or arrive at fastRate.
-		Followed bool
+		// More says that further blocks will follow soon: they have arrived already, or arrive at fastRate.
+		More bool
 	}
 
 	// Broadcast asks all peers which blocks they have.

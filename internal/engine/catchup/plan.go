@@ -204,7 +204,7 @@ func (p *Plan) release() {
 	q := &p.queue
 	if q.ready > 0 && q.unstored == 0 {
 		r := q.release(max(p.cfg.Window/releaseShare, 1))
-		r.Followed = q.base < p.target && (q.ready > 0 || p.rate.exceeds(p.now, fastRate))
+		r.More = q.base < p.target && (q.ready > 0 || p.rate.exceeds(p.now, fastRate))
 		p.do(r)
 	}
 	p.proofs.forget(q.floor)

@@ -461,7 +461,7 @@ func (w *world) release(f Release) {
 		size += int64(len(data))
 	}
 	w.released += uint64(len(f.Blocks))
-	if f.Followed && w.released == w.plan.target {
+	if f.More && w.released == w.plan.target {
 		w.t.Fatalf("at %v: the last blocks would wait for further ones", w.now)
 	}
 	if w.disk > 0 {

@@ -60,7 +60,7 @@ type Reclaimer struct {
 	abort   atomic.Pointer[context.CancelFunc] // ends the wait for the last piece
 	rewrote atomic.Bool                        // see Reclaim
 	pinned  atomic.Bool                        // see Reclaim
-	passing atomic.Bool                        // see Compacting
+	inPass  atomic.Bool                        // see Compacting
 
 	mu        sync.Mutex // held by the goroutine that works
 	suspected suspicion
@@ -145,7 +145,7 @@ func (r *Reclaimer) Reclaim(full bool) (rewrote, pinned bool) {
 }
 
 // Compacting reports whether a pass or a compaction runs, or Pebble waits to begin one.
-func (r *Reclaimer) Compacting() bool { return r.passing.Load() || r.Compactions.busy() }
+func (r *Reclaimer) Compacting() bool { return r.inPass.Load() || r.Compactions.busy() }
 
 // worth reports whether this much garbage is worth a pass.
 func (r *Reclaimer) worth(bytes int64) bool {
@@ -162,8 +162,8 @@ func (r *Reclaimer) work(full bool) {
 	if !full && !r.worth(garbage) && !r.refused.Load() {
 		return
 	}
-	r.passing.Store(true)
-	defer r.passing.Store(false)
+	r.inPass.Store(true)
+	defer r.inPass.Store(false)
 	began, before, waited := time.Now(), tableBytes(r.db), r.newest != 0
 	rewritten, err := r.pass(full)
 	took, rest := time.Since(began), time.Duration(0)

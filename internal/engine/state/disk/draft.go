@@ -43,12 +43,15 @@ func (h *home) openDraft(name string) (*draft, error) {
 
 // draft returns a draft that has taken over the tables of all pages.
 func (in *incoming) draft(name string) (*draft, error) {
-	if err := errors.Join(in.end(), in.wait()); err != nil {
+	if err := in.end(); err != nil {
 		return nil, err
 	}
-	fresh, err := in.openDraft(name)
+	fresh, err := in.openDraft(name) // while the last table becomes durable
 	if err != nil {
 		return nil, err
+	}
+	if err := in.wait(); err != nil {
+		return nil, errors.Join(err, fresh.Discard())
 	}
 	if err = fresh.db.Ingest(context.Background(), in.tables); err == nil { // durable when it returns
 		return fresh, nil
