@@ -210,6 +210,14 @@ func newMessage(m *raftpb.Message) Message {
 	}
 }
 
+// Span returns the indexes of an encoded append: it has the entries (after, last], and the leader's commit index. A message
+// without entries has last equal to after. Simulations observe the network with it.
+func Span(data []byte) (after, last, commit codec.Index) {
+	var m raftpb.Message
+	_ = proto.Unmarshal(data, &m) // a damaged message has no entries
+	return codec.Index(m.GetIndex()), codec.Index(m.GetIndex()) + codec.Index(len(m.GetEntries())), codec.Index(m.GetCommit())
+}
+
 // apply applies the configuration entries among committed entries.
 func (c *Core) apply(entries []codec.Entry) error {
 	for _, e := range entries {

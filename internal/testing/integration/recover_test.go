@@ -289,6 +289,7 @@ func TestTwoRecoveriesDoNotMix(t *testing.T) {
 	c.start(1)
 	c.addrs[0] = first
 	c.wait(1, "b leads", logmesh.Online)
+	c.put(1, "who", "nobody") // a node is online before its first entry is stored, and without one it would ask its peers again
 	c.stop(1)
 	c.start(1)
 	c.wait(1, "b is refused", func(s logmesh.Status) bool {

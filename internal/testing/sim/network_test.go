@@ -3,6 +3,8 @@ package sim
 import (
 	"math/rand/v2"
 	"time"
+
+	"github.com/logmesh/logmesh/codec"
 )
 
 const (
@@ -36,7 +38,7 @@ type link struct {
 	heartbeats flow // they overtake the datagrams
 
 	arrivingAt time.Duration // when the receiver was last told that a frame arrives
-	appended   uint64        // end of the last append with entries in a rush
+	appended   codec.Index   // end of the last append with entries in a rush
 	appendedAt time.Duration // when that append was sent
 }
 

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/consensus"
@@ -80,14 +78,14 @@ func (w *World) countSpare(l *link, m codec.Message) {
 	if !ok || !w.rushing() {
 		return
 	}
-	var app raftpb.Message
-	if proto.Unmarshal(batch.Messages[0], &app) != nil || len(app.GetEntries()) == 0 {
+	after, last, commit := consensus.Span(batch.Messages[0])
+	if last == after {
 		return
 	}
-	if app.GetIndex() == l.appended && w.time.now-l.appendedAt < 6*consensus.ReviewEvery && app.GetCommit() > app.GetIndex()+2*rushWriters {
+	if after == l.appended && w.time.now-l.appendedAt < 6*consensus.ReviewEvery && commit > after+2*rushWriters {
 		w.reached["spare voter"]++
 	}
-	l.appended, l.appendedAt = app.GetIndex()+uint64(len(app.GetEntries())), w.time.now
+	l.appended, l.appendedAt = last, w.time.now
 }
 
 // About one seed in seven has spare voters.
