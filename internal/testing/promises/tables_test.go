@@ -52,8 +52,8 @@ func TestTablesOfCatchUp(t *testing.T) {
 		for _, release := range []string{first, second} {
 			n = g.start(name, program(t, release), flags...)
 			require.True(t, values == g.ask(now, n, "kv", "scan", "--json"), "the values of %s with %s", name, release)
+			g.ask(now, n, "verify")
 			g.stop(n)
-			g.ask(program(t, release), n, "verify")
 			require.NotContains(t, n.Said(), "stored rows cannot be used")
 		}
 	}
