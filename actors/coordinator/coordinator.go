@@ -173,7 +173,7 @@ func (c *coordinator) do(effect catchup.Effect) {
 		} else if s.state != nil {
 			c.cfg.Storer.Send(storer.StorePages{Session: s.id, First: e.First, Pages: e.Blocks, Into: s.state.incoming, Reply: c.Address()})
 		} else {
-			c.cfg.Storer.Send(storer.StoreBlocks{Session: s.id, Release: e, Gather: replay.Gather(e.More && !s.repairs()), Fill: s.want.Repair, Reply: c.Address()})
+			c.cfg.Storer.Send(storer.StoreBlocks{Session: s.id, Release: e, Fill: s.want.Repair, Reply: c.Address()})
 		}
 	case catchup.Broadcast:
 		if err := c.Network.Broadcast(c.request(nil)); err != nil {

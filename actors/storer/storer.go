@@ -23,9 +23,8 @@ type (
 	StoreBlocks struct {
 		Session uint64
 		catchup.Release
-		Gather replay.Gather
-		Fill   Filler // they fill its hole; nil: they extend the log
-		Reply  *actor.Address
+		Fill  Filler // they fill its hole; nil: they extend the log
+		Reply *actor.Address
 	}
 	// StorePages has verified pages of a checkpoint.
 	StorePages struct {
@@ -137,7 +136,7 @@ func (s *storer) storeBlocks(m StoreBlocks) {
 		return
 	}
 	after := s.Ledger.Whole()
-	s.replay.Send(m.Gather)
+	s.replay.Send(replay.Gather(m.More && m.Fill == nil)) // a repair gives replay no entries
 	s.sendToReplay(blocks)
 	s.replay.Send(replay.Advance{To: after})
 	m.Reply.Send(Stored{
