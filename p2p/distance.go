@@ -21,6 +21,8 @@ const (
 	distanceSamples = 3
 	distanceMemory  = 5 * time.Minute // after the last round trip
 
+	noDistance = time.Microsecond // the round trip to a peer on this machine
+
 	// Rates of this node's traffic in one direction, in bytes per second. Below lightTraffic it fills no link of 0.25 Mbit/s.
 	// Up to heavyTraffic, only steady round trips count, because a queue grows and shrinks. Above it none count.
 	lightTraffic = 20_000
@@ -92,7 +94,7 @@ func (d *distance) recent() time.Duration {
 // measured records a round trip on a connection. A peer on this machine has no distance, however slowly it answers.
 func (ds *distances) measured(c network.Conn, trip time.Duration) {
 	if addr := c.RemoteMultiaddr(); manet.IsIPLoopback(addr) && !isRelayed(addr) {
-		trip = time.Microsecond
+		trip = noDistance
 	}
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
