@@ -22,6 +22,9 @@ var (
 	ErrClosed = actors.ErrClosed
 	// ErrRemoved: this node is no longer a member. A *RemovedError says more.
 	ErrRemoved = actors.ErrRemoved
+	// ErrLogEnded: the group of this replica was recovered or restored, and goes on with another log. Join it again.
+	ErrLogEnded = actors.ErrLogEnded
+
 	// ErrSessionExpired: the group forgot the client session of a command, so it is
 	// unknown whether the command was applied. It comes wrapped in an
 	// *UnknownOutcomeError.

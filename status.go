@@ -166,8 +166,17 @@ func (g *Group) Peers() []PeerStatus {
 // Condition is something that Wait waits for.
 type Condition func(Status) bool
 
-// Online: the node is a member that has caught up and follows a leader.
+// Online: the node is a member that has caught up and follows a leader, or a replica that is not stale.
 func Online(s Status) bool { return s.Phase == PhaseOnline && s.Leader != "" }
+
+// Loaded: local reads see the group's rows, however old. A replica is loaded if it was current once, and has replayed its
+// log since its start, which needs no network. A member is loaded in PhaseOnline.
+func Loaded(s Status) bool {
+	if s.Replica != nil {
+		return s.Replica.Loaded
+	}
+	return s.Phase == PhaseOnline
+}
 
 // Applied: this node has applied index i.
 func Applied(i codec.Index) Condition {

@@ -20,6 +20,9 @@ var (
 	ErrClosed = state.ErrClosed
 	// ErrRemoved: this node is no longer a member. A *RemovedError says more.
 	ErrRemoved = errors.New("this node was removed from the group")
+	// ErrLogEnded: the group of this replica goes on with another log.
+	ErrLogEnded = errors.New("the group was recovered or restored, and goes on with another log: join it again")
+
 	// ErrSessionExpired: the group forgot the client session of a command, so it is
 	// unknown whether the command was applied.
 	ErrSessionExpired = clientsession.ErrExpired

@@ -207,7 +207,7 @@ func (m *Answer) check() error {
 		return fmt.Errorf("unknown status %d", m.Status)
 	}
 	return errors.Join(checkText("reason", m.Reason, maxReason), checkText("leader", string(m.Leader), maxPeer),
-		checkIndex(m.Index), m.Config.check(), checkCount("keys", len(m.Keys), MaxKeys))
+		checkIndex(m.Index), m.Config.check(), checkCount("keys", len(m.Keys), MaxKeys), checkCount("bytes of a signature", len(m.Signature), signatureSize))
 }
 
 func (m *Announcement) check() error {

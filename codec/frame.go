@@ -64,6 +64,11 @@ const (
 	TypeConnect FrameType = 0x60
 
 	TypePunch FrameType = 0x70
+
+	TypeFollow FrameType = 0x80
+	TypeFeed   FrameType = 0x81
+	TypeSign   FrameType = 0x82
+	TypeEnroll FrameType = 0x83
 )
 
 // frameTypes has every message's name and the greatest size of its body in bytes.
@@ -122,6 +127,11 @@ var frameTypes = map[FrameType]struct {
 	TypeConnect: {"Connect", 1 << 10},
 
 	TypePunch: {"Punch", 8 << 10},
+
+	TypeFollow: {"Follow", 256 << 10},
+	TypeFeed:   {"Feed", 2 << 20},
+	TypeSign:   {"Sign", 1 << 10},
+	TypeEnroll: {"Enroll", 1 << 10},
 }
 
 func (t FrameType) String() string {

@@ -15,6 +15,7 @@ const (
 	domainLeaf  = 0x00
 	domainNode  = 0x01
 	domainLogID = 0x02
+	domainOpen  = 0x08
 )
 
 // Hash is a BLAKE3-256 value.

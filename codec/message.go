@@ -45,7 +45,7 @@ type (
 // LatestVersion returns the newest version of the protocol that this program speaks.
 // Two peers use the lower of their versions. A changed message needs a new version, and is
 // sent only to peers that speak it: FORMATS.md has the rules and the versions.
-func LatestVersion() uint64 { return LinkVersion }
+func LatestVersion() uint64 { return ReplicaVersion }
 
 // LinkVersion is the version that has the messages for far and slow links. FORMATS.md lists them.
 const LinkVersion = 7
@@ -410,6 +410,8 @@ type (
 		Index  Index         `cbor:"4,keyasint,omitempty"` // of the configuration, or of the removal; ReadIndex: to read at; Propose: how many were accepted
 		Config Configuration `cbor:"5,keyasint"`           // of what asks for the membership or changes it
 		Keys   []Hash        `cbor:"6,keyasint,omitempty"` // Keys: the ids of the keys
+
+		Signature []byte `cbor:"7,keyasint,omitempty"` // Sign: over Claim.Text
 	}
 )
 

@@ -32,7 +32,7 @@ type Status struct {
 	Reach   []OwnAddress `json:"reach"` // the same addresses, and whether others connected there
 
 	Phase  Phase  `json:"phase"`
-	Role   string `json:"role"`             // leader, voter, standby, observer, or none
+	Role   string `json:"role"`             // leader, voter, standby, observer, replica, or none
 	Error  string `json:"error,omitempty"`  // why the group stopped here
 	Detail string `json:"detail,omitempty"` // what this node waits for
 
@@ -67,6 +67,12 @@ type Status struct {
 
 	// Unreachable are the members and configured peers that this node cannot reach.
 	Unreachable []UnreachablePeer `json:"unreachable"`
+
+	// Lag is the age of the newest head that a replica has applied, as far as its parent has told the truth. It is 0 on a
+	// member, and before the first head since the start.
+	Lag     time.Duration `json:"lag_ns,omitempty"`
+	Replica *Replica      `json:"replica,omitempty"` // nil: this node is no replica
+	Feed    *Feed         `json:"feed,omitempty"`    // nil: no replica has asked this node lately
 
 	Compared *Comparison `json:"compared,omitempty"` // the last comparison of the members' states that this node made
 
