@@ -56,6 +56,9 @@ type Invitation struct {
 	For time.Duration
 	// Ephemeral: the nodes do not return after their end, as with GroupConfig.Ephemeral.
 	Ephemeral bool
+	// Replica: the ticket admits only replicas. Other tickets admit members and replicas. A replica gets RightWrite at most.
+	// An ephemeral replica is not counted: it may read while the ticket would admit a node.
+	Replica bool
 }
 
 const (
@@ -81,6 +84,10 @@ func (i Invitation) validate() error {
 		return refuse("an invitation for %d nodes", i.Nodes)
 	case i.Expires < Forever || i.For < 0:
 		return refuse("an invitation with a negative time")
+	case i.Replica && i.Right == RightOperate:
+		return refuse("an invitation for replicas with the right to operate: a replica may read or write")
+	case i.Replica && i.Ephemeral && (i.Nodes != AnyNodes || i.Right != RightRead || i.For != 0):
+		return refuse("the group keeps no record of ephemeral replicas: invite any number of them, with the right to read and without an end of that right")
 	}
 	return checkAccessName(i.Name)
 }
@@ -126,7 +133,11 @@ func (g *Group) Invite(ctx context.Context, i Invitation) (Ticket, error) {
 	}
 	key := *g.key.Load()
 	row := access.Invitation{Name: i.Name, Key: public, Right: i.Right, Nodes: i.Nodes, For: i.For, Ephemeral: i.Ephemeral, GroupKey: KeyName(key), Log: g.member.Ledger.LogID()}
-	what := fmt.Sprintf("invited nodes with the right to %v by the invitation %s", i.Right, i.Name)
+	whom := "nodes"
+	if i.Replica {
+		whom, row.Key, row.ReplicaKey = "replicas", nil, public
+	}
+	what := fmt.Sprintf("invited %s with the right to %v by the invitation %s", whom, i.Right, i.Name)
 	err = g.recordAccess(ctx, what, func(tx *state.Tx) error {
 		if access.Taken(tx, row.Log, i.Name) {
 			return nameTaken(i.Name)
@@ -153,12 +164,9 @@ func (g *Group) hasInvitedMember(invitation string) bool {
 
 // SetRight changes what a member of a restricted group may do. lasts is how long it keeps the right, and then it has to
 // leave; 0: until the right changes. A voter or standby becomes an observer unless it keeps RightOperate without an end.
-// The errors are those of Remove, and *UnknownMemberError.
+// The peer may also be a replica, which gets RightWrite at most. The errors are those of Remove, and *UnknownMemberError.
 func (g *Group) SetRight(ctx context.Context, peer PeerID, r Right, lasts time.Duration) error {
-	m, ok := g.memberOf(peer)
-	if !ok {
-		return &UnknownMemberError{Name: string(peer), Candidates: g.Members().Members}
-	}
+	m, member := g.memberOf(peer)
 	if lasts < 0 {
 		return refuse("a right for %v: it must not be negative", lasts)
 	}
@@ -169,9 +177,15 @@ func (g *Group) SetRight(ctx context.Context, peer PeerID, r Right, lasts time.D
 		q.Ends = uint64(until.Unix())
 		what += " until " + until.Add(g.member.State.Calendar().Offset).UTC().Format(time.DateTime) + "Z"
 	}
+	if !member {
+		return g.setReplicaRight(ctx, peer, q, what)
+	}
 	grant := m.Granted()
 	grant.Right, grant.Ends = r, q.Ends
-	return g.changeAccess(ctx, m, q, "asked to "+what, what, func(tx *state.Tx) { access.SetRight(tx, peer, grant) })
+	return g.changeAccess(ctx, m, q, "asked to "+what, what, func(tx *state.Tx) {
+		access.SetRight(tx, peer, grant)
+		access.ChangeReplica(tx, g.member.Ledger.LogID(), peer, r, q.Ends) // the node may have been a replica, too
+	})
 }
 
 func (g *Group) memberOf(peer PeerID) (codec.Member, bool) {
@@ -212,11 +226,22 @@ func (g *Group) changeAndRecord(ctx context.Context, change codec.Message, what 
 // The nodes that came by an invitation stay: see RevokeNodes.
 func (g *Group) Revoke(ctx context.Context, name string) error { return g.revoke(ctx, name, false) }
 
-// RevokeNodes is Revoke, and also removes the nodes that came by an invitation, one after the other. The errors are those
+// RevokeNodes is Revoke, and also removes the replicas and the members that came by an invitation. The errors are those
 // of Remove. The nodes that were removed before an error stay out.
 func (g *Group) RevokeNodes(ctx context.Context, name string) error {
 	nodes, change := g.hasInvitedMember(name), &codec.Revoke{Invitation: name}
+	err := g.ViewLocal(ctx, func(v machine.View) error {
+		nodes = nodes || len(access.ReplicasBy(machine.StateTx(v), name, 1)) > 0
+		return nil
+	})
+	if err != nil {
+		return err
+	}
 	if err := g.revoke(ctx, name, nodes); err != nil {
+		return err
+	}
+	// An older leader would leave the rows of the replicas.
+	if _, err := g.changeReplicas(ctx, "removed", " of the invitation "+name, func(tx *state.Tx) int { return access.DropReplicas(tx, name) }); err != nil {
 		return err
 	}
 	if !nodes { // a node may be joining
@@ -301,7 +326,7 @@ func (g *Group) setTicketKey(keys [][]byte) {
 	g.key.Store(&key)
 }
 
-// KeyStatus asks each member which group keys it accepts.
+// KeyStatus asks each member which group keys it accepts, and the servers which keys their replicas accept.
 func (g *Group) KeyStatus(ctx context.Context) (out KeyStatus) {
 	ctx, cancel := context.WithTimeout(ctx, keysTimeout)
 	defer cancel()
@@ -309,6 +334,12 @@ func (g *Group) KeyStatus(ctx context.Context) (out KeyStatus) {
 	members := g.Members().Members
 	out.Members = make([]status.MemberKeys, len(members))
 	var asked sync.WaitGroup
+	asked.Go(func() {
+		replicas, err := g.Replicas(ctx)
+		if out.Replicas, out.Silent = replicaKeys(replicas.List), replicas.Silent; err != nil {
+			out.Silent = []PeerID{g.node.id}
+		}
+	})
 	for i, m := range members {
 		k := &out.Members[i]
 		k.Peer, k.Keys = m.Peer, []string{}
@@ -378,7 +409,7 @@ func (g *Group) Access(ctx context.Context) (out Access, err error) {
 		tx := machine.StateTx(v)
 		for _, i := range access.Invitations(tx, log) {
 			out.Invitations = append(out.Invitations, status.Invitation{
-				Name: i.Name, Right: i.Right, Nodes: i.Nodes, Used: i.Used(tx), Until: i.Until, For: i.For, Ephemeral: i.Ephemeral,
+				Name: i.Name, Right: i.Right, Nodes: i.Limit(), Used: i.Used(tx), Until: i.Until, For: i.For, Ephemeral: i.Ephemeral, Replica: i.ForReplicas(),
 				Key: i.GroupKey, OldKey: i.GroupKey != "" && !slices.Contains(keys, i.GroupKey),
 			})
 		}

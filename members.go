@@ -103,6 +103,7 @@ func (g *Group) remove(ctx context.Context, id codec.RaftID, keepInvitation bool
 	keepOut := func(tx *state.Tx) {
 		tx.Forget(state.Absent, m.RaftID)
 		access.KeepOut(tx, m.Peer)
+		access.RemoveReplica(tx, g.member.Ledger.LogID(), m.Peer) // the node may have been a replica, too
 		if keepInvitation {
 			access.Exclude(tx, m)
 		} else if m.Grant.Invitation != "" {

@@ -29,10 +29,11 @@ type Invitation struct {
 	Name      string        `json:"name"`
 	Right     codec.Right   `json:"right"`
 	Nodes     int           `json:"nodes"`           // how many it admits; -1: any number
-	Used      int           `json:"used"`            // how many it has admitted; with any number, only the last ones count
+	Used      int           `json:"used"`            // how many it has admitted; with any number, only the last members count
 	Until     time.Time     `json:"until,omitzero"`  // until when it admits; zero: until it is revoked
 	For       time.Duration `json:"for_ns,omitzero"` // how long a node keeps its right; 0: until it is removed
 	Ephemeral bool          `json:"ephemeral,omitempty"`
+	Replica   bool          `json:"replica,omitempty"` // it admits only replicas
 	Key       string        `json:"key,omitempty"`     // name of the group key in its ticket; empty: an older program made it
 	OldKey    bool          `json:"old_key,omitempty"` // this node no longer accepts that key, so the ticket alone admits nobody
 }
@@ -52,10 +53,21 @@ type AccessChange struct {
 	What  string       `json:"what"`
 }
 
-// KeyStatus says which group keys the members accept. Keys have short names, which do not reveal them.
+// KeyStatus says which group keys the members and the replicas accept. Keys have short names, which do not reveal them.
 type KeyStatus struct {
 	Keys    []string     `json:"keys"` // of this node
 	Members []MemberKeys `json:"members"`
+	// Replicas has the connected and the admitted replicas, grouped by their keys. The largest group comes first.
+	Replicas []ReplicaKeys `json:"replicas,omitempty"`
+	// Silent are the servers that did not list their replicas. Those of an open group are missing then.
+	Silent []codec.PeerID `json:"silent,omitempty"`
+}
+
+// ReplicaKeys counts the replicas that accept the same group keys.
+type ReplicaKeys struct {
+	Keys     []string       `json:"keys"` // sorted; empty: the replicas are absent, and their keys are not known
+	Count    int            `json:"count"`
+	Examples []codec.PeerID `json:"examples"` // at most three
 }
 
 // MemberKeys has the group keys that a member accepts.

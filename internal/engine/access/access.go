@@ -1,4 +1,4 @@
-// Package access has the rows in which a group keeps invitations, tokens for HTTP, and a record of who changed them.
+// Package access has the rows in which a group keeps invitations, replicas, tokens for HTTP, and a record of who changed them.
 // The rights of members are in the group's configuration. Operators write the rows in transactions, and the leader
 // refuses such writes of others: see state.Executor.Operator.
 package access
@@ -6,6 +6,7 @@ package access
 import (
 	"crypto/ed25519"
 	"iter"
+	"math"
 	"reflect"
 	"slices"
 	"time"
@@ -22,14 +23,31 @@ const Any = -1
 // Invitation admits nodes to a restricted group.
 type Invitation struct {
 	Name      string
-	Key       ed25519.PublicKey
+	Key       ed25519.PublicKey // empty: see ReplicaKey
 	Right     codec.Right
-	Nodes     int           // how many it admits; Any: any number
+	Nodes     int           // how many it admits besides Replicas; Any: any number
 	Until     time.Time     // until when it admits, by the group's time; zero: for ever
 	For       time.Duration // how long a node keeps its right; 0: until it is revoked
 	Ephemeral bool          // the nodes do not return after their end
 	GroupKey  string        // name of the group key in its ticket; empty: not known
 	Log       codec.LogID   // it is valid in this log: a recovery or restored backup ends it
+
+	// ReplicaKey replaces Key in an invitation that admits only replicas. An older leader finds no key, and admits nobody.
+	ReplicaKey ed25519.PublicKey
+	// Replicas is how many replicas it has admitted. Each has lowered Nodes, so that an older leader keeps the limit.
+	Replicas int
+	Index    codec.Index // of the last entry before it was made; 0: an older program made it
+}
+
+// ForReplicas reports whether the invitation admits only replicas.
+func (i *Invitation) ForReplicas() bool { return len(i.ReplicaKey) > 0 }
+
+// PublicKey returns the key that verifies the signatures of the invited nodes.
+func (i *Invitation) PublicKey() ed25519.PublicKey {
+	if i.ForReplicas() {
+		return i.ReplicaKey
+	}
+	return i.Key
 }
 
 // Token gives HTTP clients a right.
@@ -84,11 +102,15 @@ func (t table[K, V]) get(tx *state.Tx, k K) (v V, ok bool) {
 
 // set writes a row, which expires after a while; 0: never.
 func (t table[K, V]) set(tx *state.Tx, k K, v V, expires time.Duration) {
-	data, err := value.Encode(v)
+	tx.Set(t.key(k), encode(tx, v), expires)
+}
+
+func encode(tx *state.Tx, row any) []byte {
+	data, err := value.Encode(row)
 	if err != nil {
 		tx.Fail(err)
 	}
-	tx.Set(t.key(k), data, expires)
+	return data
 }
 
 // all iterates over the rows whose keys begin like from.
@@ -127,6 +149,7 @@ func (t table[K, V]) date(tx *state.Tx, k K, until time.Time) time.Time {
 // Invite adds an invitation.
 func Invite(tx *state.Tx, i Invitation) {
 	clearAdmissions(tx, i.Name) // those from before a recovery
+	i.Index = tx.Index
 	invitations.set(tx, i.Name, i, timeUntil(tx, i.Until))
 }
 
@@ -164,14 +187,9 @@ func Find(tx *state.Tx, name string) (Invitation, bool) { return invitations.get
 // ended reports whether a time has come. The rows of what has ended go only while there is a leader.
 func ended(tx *state.Tx, until time.Time) bool { return !until.IsZero() && !tx.Now.Before(until) }
 
-// Presented returns the invitation that a peer has presented, if it is valid.
-func Presented(tx *state.Tx, log codec.LogID, group codec.GroupID, peer codec.PeerID, p *codec.Present) (i Invitation, ok bool) {
-	if p == nil {
-		return i, false
-	}
-	i, ok = invitations.get(tx, p.Invitation)
-	ok = ok && i.Log == log && !ended(tx, i.Until) && len(i.Key) == ed25519.PublicKeySize && ed25519.Verify(i.Key, codec.InvitationText(group, i.Name, peer), p.Signature)
-	return i, ok
+// Valid reports whether the invitation belongs to a log, and has not ended.
+func (i *Invitation) Valid(tx *state.Tx, log codec.LogID) bool {
+	return i.Log == log && !ended(tx, i.Until)
 }
 
 // Admitted returns the right that a peer gets by the invitation, if Admit has admitted it.
@@ -179,30 +197,53 @@ func (i *Invitation) Admitted(tx *state.Tx, peer codec.PeerID) (codec.Grant, boo
 	return admissions.get(tx, admission{i.Name, string(peer)})
 }
 
-// Full reports whether the invitation has admitted as many nodes as it may.
-func (i *Invitation) Full(tx *state.Tx) bool { return i.Nodes != Any && i.Used(tx) >= i.Nodes }
+// Limit returns how many nodes the invitation admits in all, or Any.
+func (i *Invitation) Limit() int {
+	if i.Nodes == Any {
+		return Any
+	}
+	return i.Nodes + i.Replicas
+}
 
-// Used returns how many nodes the invitation has admitted.
-func (i *Invitation) Used(tx *state.Tx) (n int) {
-	for range admissions.all(tx, admissionsBy(i.Name)) {
-		n++
+// Free returns how many more nodes the invitation admits.
+func (i *Invitation) Free(tx *state.Tx) int {
+	if i.Nodes == Any {
+		return math.MaxInt
+	}
+	return i.Limit() - i.Used(tx)
+}
+
+// Used returns how many nodes the invitation has admitted. It reads a row for each member, and none for replicas.
+func (i *Invitation) Used(tx *state.Tx) int {
+	n := i.Replicas
+	if !i.ForReplicas() {
+		for range admissions.all(tx, admissionsBy(i.Name)) {
+			n++
+		}
 	}
 	return n
+}
+
+// Grant returns the right of a node that the invitation admits now.
+func (i *Invitation) Grant(tx *state.Tx) codec.Grant {
+	grant := codec.Grant{Right: i.Right, Invitation: i.Name, Ephemeral: i.Ephemeral}
+	if i.For != 0 {
+		grant.Ends = uint64(tx.Now.Add(i.For).Unix())
+	}
+	return grant
 }
 
 // admissionTime is how long a node has to join after its admission by an invitation for any number of nodes.
 const admissionTime = time.Hour
 
-// Admit admits a peer, which has the right from now on. The invitation must not be full.
+// Admit admits a peer as a member, which has the right from now on. The invitation must have a free place.
 func (i *Invitation) Admit(tx *state.Tx, peer codec.PeerID, ephemeral bool) {
 	expires := admissionTime
 	if i.Nodes != Any {
 		expires = timeUntil(tx, i.Until)
 	}
-	grant := codec.Grant{Right: i.Right, Invitation: i.Name, Ephemeral: ephemeral || i.Ephemeral}
-	if i.For != 0 {
-		grant.Ends = uint64(tx.Now.Add(i.For).Unix())
-	}
+	grant := i.Grant(tx)
+	grant.Ephemeral = grant.Ephemeral || ephemeral
 	admissions.set(tx, admission{i.Name, string(peer)}, grant, expires)
 }
 

@@ -3,7 +3,6 @@ package membership
 import (
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/logmesh/logmesh/codec"
@@ -14,35 +13,29 @@ import (
 var errNoRows = errors.New("this node does not take part in the group")
 
 // Invitees are the peers that are no members of a restricted group, but may join it: by an invitation that they have
-// presented, or by a permission to return. Any goroutine may use them.
+// presented, or by a permission to return. They also know what replicas may do. Any goroutine may use them.
 type Invitees struct {
 	group codec.GroupID
 	log   func() codec.LogID
 	state *state.State
 
-	mu        sync.Mutex
-	presented map[codec.PeerID]*codec.Present // until Forget
+	presented proofs // until Forget
+	replicas  proofs // until ForgetReplica
 }
 
 // NewInvitees returns the invitees according to the rows of a state. log returns the id of this node's log.
 func NewInvitees(group codec.GroupID, log func() codec.LogID, s *state.State) *Invitees {
-	return &Invitees{group: group, log: log, state: s, presented: map[codec.PeerID]*codec.Present{}}
+	return &Invitees{group: group, log: log, state: s}
 }
 
 // Present remembers a peer's invitation. It returns what Refusal returns then.
 func (v *Invitees) Present(now time.Time, peer codec.PeerID, m *codec.Present) (refusal string) {
-	v.mu.Lock()
-	v.presented[peer] = m
-	v.mu.Unlock()
+	v.presented.set(peer, m)
 	return v.Refusal(now, peer)
 }
 
 // Forget forgets the invitation of a peer. Call it when the bond ends.
-func (v *Invitees) Forget(peer codec.PeerID) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	delete(v.presented, peer)
-}
+func (v *Invitees) Forget(peer codec.PeerID) { v.presented.set(peer, nil) }
 
 // Refusal returns why a peer that is no member may not join, or an empty string.
 func (v *Invitees) Refusal(now time.Time, peer codec.PeerID) string {
@@ -50,12 +43,18 @@ func (v *Invitees) Refusal(now time.Time, peer codec.PeerID) string {
 }
 
 // RightOf returns what a peer may do by a configuration. A peer that may join may read, so that it can catch up before.
+// A replica has the right of its row.
 func (v *Invitees) RightOf(now time.Time, config codec.Configuration, peer codec.PeerID) codec.Right {
-	right := config.RightOf(peer)
-	if right == 0 && v.Refusal(now, peer) == "" {
+	if right := config.RightOf(peer); right != 0 {
+		return right
+	}
+	if grant, ok := v.Replica(now, peer); ok {
+		return grant.Right
+	}
+	if v.Refusal(now, peer) == "" {
 		return codec.RightRead
 	}
-	return right
+	return 0
 }
 
 // admission says how a peer that is no member may join.
@@ -76,16 +75,20 @@ func (v *Invitees) admission(now time.Time, peer codec.PeerID) (a admission) {
 }
 
 func (v *Invitees) admissionIn(tx *state.Tx, peer codec.PeerID) (a admission) {
-	v.mu.Lock()
-	m := v.presented[peer]
-	v.mu.Unlock()
-	i, invited := access.Presented(tx, v.log(), v.group, peer, m)
+	m := v.presented.get(peer)
+	i, invited := v.invitation(tx, peer, m)
+	var refusal string // why a valid invitation does not count
+	if row, _ := access.FindReplica(tx, peer); invited && row.Bars(tx, &i) {
+		invited, refusal = false, barred(peer, row)
+	} else if invited && i.ForReplicas() {
+		invited, refusal = false, fmt.Sprintf("the invitation %s admits only replicas: start this node with `--role replica`", i.Name)
+	}
 	grant, admitted := i.Admitted(tx, peer)
 	returning, joins, returns := access.Returning(tx, v.log(), peer)
 	switch {
 	case invited && admitted:
 		a.grant = grant
-	case invited && !i.Full(tx):
+	case invited && i.Free(tx) > 0:
 		a.record = func(tx *state.Tx) {
 			i.Admit(tx, peer, m.Ephemeral)
 			access.KeepOut(tx, peer) // the right of an earlier membership must not outlast this one
@@ -100,7 +103,9 @@ func (v *Invitees) admissionIn(tx *state.Tx, peer codec.PeerID) (a admission) {
 			}
 		}
 	case invited:
-		a.refusal = fmt.Sprintf("the invitation %s has admitted as many nodes as it may, %d", i.Name, i.Nodes)
+		a.refusal = full(&i)
+	case refusal != "":
+		a.refusal = refusal
 	case i.Name != "" && i.Log != v.log():
 		a.refusal = fmt.Sprintf("the invitation %s has ended with a restore or a recovery; %s", i.Name, NotInvited(peer))
 	default:
@@ -110,6 +115,11 @@ func (v *Invitees) admissionIn(tx *state.Tx, peer codec.PeerID) (a admission) {
 		return admission{refusal: fmt.Sprintf("the right of %s has ended: an operator can make another ticket with `logmesh ticket --right read`", peer.Short())}
 	}
 	return a
+}
+
+// full returns the reason for which an invitation without a free place refuses a node.
+func full(i *access.Invitation) string {
+	return fmt.Sprintf("the invitation %s has admitted as many nodes as it may, %d", i.Name, i.Limit())
 }
 
 // NotInvited returns the reason for which a restricted group refuses a node.

@@ -114,8 +114,8 @@ func (r *Rules) forbidReturn(f *Facts, id codec.RaftID, pending codec.Answer) (c
 	})
 }
 
-// forbidReturnsBy deletes the permissions to return of the former members that came by an invitation. The request waits
-// as long as a node can come or return by the invitation.
+// forbidReturnsBy deletes the permissions to return of the former members that came by an invitation, and then
+// the rows of its replicas. The request waits as long as a node can come or return by the invitation.
 func (r *Rules) forbidReturnsBy(f *Facts, invitation string) (codec.Answer, Write) {
 	pending, open := wait("the invitation is being closed"), true
 	if !r.canWrite(f) || !r.read(f, func(tx *state.Tx) { _, open = access.Find(tx, invitation) }) || open {
@@ -125,7 +125,7 @@ func (r *Rules) forbidReturnsBy(f *Facts, invitation string) (codec.Answer, Writ
 	r.read(f, func(tx *state.Tx) { former = access.Returns(tx, r.log()) })
 	former = slices.DeleteFunc(former, func(x access.Return) bool { return x.Grant.Invitation != invitation })
 	if len(former) == 0 {
-		return codec.Answer{}, nil
+		return r.dropReplicasBy(f, invitation)
 	}
 	return pending, r.write(f, func(tx *state.Tx) {
 		for _, x := range former {
@@ -162,7 +162,7 @@ func (r *Rules) mayReturn(f *Facts, peer codec.PeerID, id codec.RaftID) codec.An
 		return notLeader(f)
 	case member || !f.Current:
 		return wait("the leader does not know about the removal yet")
-	case r.invitees.RightOf(f.Now, f.Config, peer) == 0:
+	case f.Config.RightOf(peer) == 0 && r.invitees.Refusal(f.Now, peer) != "":
 		return refuse(r.invitees.Refusal(f.Now, peer))
 	case r.state.Known(state.Absent, id):
 		return codec.Answer{Status: codec.CallOK}

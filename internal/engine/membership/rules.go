@@ -3,7 +3,9 @@
 //
 //	rights.go    the right that each message needs
 //	invitees.go  the peers that are no members, but may join
-//	admit.go     the admission of such a peer, and the restriction of a group
+//	proofs.go    the invitations that peers have presented
+//	replicas.go  the rights of replicas, and their admission in batches
+//	admit.go     the admission of a member, and the restriction of a group
 //	return.go    members that are away or leave, and their permission to return
 //	versions.go  which members understand a restricted group
 //
@@ -64,11 +66,15 @@ type Rules struct {
 	ephemeralAt  time.Time               // when stateEphemeral reads the row again
 	versionsAt   time.Time               // when recordVersions looks again
 	versions     map[codec.RaftID]uint64 // see lastVersion
+	waiting      waiting
 }
 
 // NewRules returns the rules of a node. ephemeral says that the node does not return after its end.
 func NewRules(self codec.PeerID, ephemeral bool, invitees *Invitees) *Rules {
-	return &Rules{self: self, ephemeral: ephemeral, invitees: invitees, state: invitees.state, versions: map[codec.RaftID]uint64{}}
+	return &Rules{
+		self: self, ephemeral: ephemeral, invitees: invitees, state: invitees.state,
+		versions: map[codec.RaftID]uint64{}, waiting: waiting{has: map[codec.PeerID]bool{}},
+	}
 }
 
 // Ask decides on the request of a peer, or of this node. If the status of the answer is 0, the request may go on to Raft
@@ -80,6 +86,8 @@ func (r *Rules) Ask(f *Facts, peer codec.PeerID, request codec.Message) (codec.A
 	switch q := request.(type) {
 	case *codec.Return:
 		return r.mayReturn(f, peer, q.RaftID), nil
+	case *codec.Enroll:
+		return r.enroll(f, peer)
 	case *codec.Restrict:
 		return r.prepareRestrict(f)
 	case *codec.Leave:
@@ -90,9 +98,12 @@ func (r *Rules) Ask(f *Facts, peer codec.PeerID, request codec.Message) (codec.A
 	return codec.Answer{}, nil
 }
 
-// Upkeep returns a Write if a row about the members is out of date. Call it at each tick.
+// Upkeep returns a Write if a row about the members is out of date, or if replicas wait for their rows. Call it at each tick.
 func (r *Rules) Upkeep(f *Facts) Write {
 	if w := r.stateEphemeral(f); w != nil {
+		return w
+	}
+	if w := r.enrollWaiting(f); w != nil {
 		return w
 	}
 	return r.recordVersions(f)
