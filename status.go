@@ -63,6 +63,9 @@ func (g *Group) statusAndProblems() (Status, alerts.Seen) {
 	}
 	for i, m := range s.Members {
 		s.Members[i].Addrs = g.node.net.WithRelays(m.Peer, m.Addrs)
+		if s.Replica != nil && !m.Connected { // a replica needs only its parent
+			s.Members[i].Distant = true
+		}
 		if m.Connected && !m.Self {
 			s.Members[i].RTT = g.node.net.RTT(m.Peer)
 		}

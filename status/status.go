@@ -113,7 +113,7 @@ type MemberStatus struct {
 	Leader    bool          `json:"leader"`
 	Self      bool          `json:"self"`
 	Connected bool          `json:"connected"`
-	Distant   bool          `json:"distant,omitempty"` // not connected, and this node needs no connection: neither votes, and the group is large
+	Distant   bool          `json:"distant,omitempty"` // not connected, and this node needs no connection: it is a replica, or neither votes in a large group
 	RTT       time.Duration `json:"rtt_ns"`            // round trip of the connection; 0: unknown, or this node
 	// Applied is the last entry that the member's machine applied, as the member reports
 	// each second. Trails is how many entries it lacked then. Entries that were committed

@@ -51,7 +51,7 @@ const (
 )
 
 // checkEvery is the time after which a feed reads again although its range has not changed. So its index stays among
-// those that the node remembers. The feed ends if the node is not ready at two such checks, and its clients ask other nodes.
+// those that the node remembers. The feed ends if ServesLocally fails at two such checks, and its clients ask other nodes.
 const checkEvery = 3 * time.Second
 
 // join returns the feed for a range. leave must be called at the end.
@@ -87,7 +87,7 @@ func (all *feeds) run(ctx context.Context, node *Node, c collection, f *feed) {
 		if !errors.Is(err, context.DeadlineExceeded) {
 			break // the watchers' next requests return the same error
 		}
-		if unready++; NotReady(node.Status()) == "" {
+		if unready++; ServesLocally(node.Status()) {
 			unready = 0
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/logmesh/logmesh"
@@ -32,6 +33,7 @@ type Node struct {
 	Group           mesh.Host                   // reaches the members
 	Services        func() []status.MeshService // nil: none
 	Status          func() logmesh.Status
+	Replica         bool                                 // local reads fail until the status is Loaded
 	Syncs           func(cells int) []logmesh.SyncStatus // the running session comes first
 	Peers           func() []logmesh.PeerStatus
 	Events          Events
@@ -63,7 +65,7 @@ func Of(g *logmesh.Group) Node {
 	return Node{
 		Store: NewStore(g), Tables: g, Network: g.Node(), Group: g, Services: g.Node().Services, Members: g, Access: g,
 		SetServeRate: g.SetServeRate, SetPriority: g.SetPriority, Backup: g.Backup, BackupConfirmed: g.BackupConfirmed, Verify: g.Verify,
-		Status: g.Status, Syncs: g.Syncs, Peers: g.Peers, Events: g, Boot: g.Boot(),
+		Status: g.Status, Syncs: g.Syncs, Peers: g.Peers, Events: g, Boot: g.Boot(), Replica: g.Status().Replica != nil,
 	}
 }
 
@@ -82,6 +84,8 @@ type Server struct {
 	guard    guard
 	pictures pictures
 	http     *http.Server
+
+	loaded atomic.Bool // a replica was seen to be loaded
 
 	most     int // limit of the connections
 	slots    slots
@@ -208,10 +212,26 @@ func (s *Server) serve(w *answerWriter, r *http.Request) error {
 	if r, err = checkRequest(r, route, body); err != nil {
 		return err
 	}
+	if err := s.checkLoaded(r); err != nil {
+		return err
+	}
 	if to.kind == limited {
 		return s.limited(w, r, func(r *http.Request) error { return to.serve(s, w, r, body) })
 	}
 	return to.serve(s, w, r, body)
+}
+
+// checkLoaded refuses a local read on a replica that is not loaded. The client would take its missing rows for deleted ones.
+func (s *Server) checkLoaded(r *http.Request) error {
+	if !s.node.Replica || s.loaded.Load() || Read(r.Form.Get("read")) != Local {
+		return nil
+	}
+	st := s.node.Status()
+	if !logmesh.Loaded(st) {
+		return fail(CodeNoLeader, "try again later, or ask another node", "this replica has not loaded its rows yet; %s", NotReady(st))
+	}
+	s.loaded.Store(true)
+	return nil
 }
 
 func (s *Server) livez(w http.ResponseWriter, r *http.Request, _ []byte) error {
@@ -245,6 +265,8 @@ func NotReady(st logmesh.Status) string {
 	switch {
 	case st.Error != "":
 		return "stopped: " + st.Error
+	case st.Replica != nil && st.Replica.Loaded && st.Replica.Stale && st.Sync == nil:
+		return strings.TrimSuffix("stale: "+st.Detail, ": ")
 	case st.Phase != logmesh.PhaseOnline && st.Detail != "":
 		return string(st.Phase) + ": " + st.Detail
 	case st.Phase != logmesh.PhaseOnline:
@@ -255,6 +277,11 @@ func NotReady(st logmesh.Status) string {
 		return "no leader"
 	}
 	return ""
+}
+
+// ServesLocally reports whether clients should take local reads and watches from a node. A replica serves them also while it is stale.
+func ServesLocally(st logmesh.Status) bool {
+	return NotReady(st) == "" || st.Error == "" && st.Replica != nil && st.Replica.Loaded
 }
 
 func (s *Server) status(_ *http.Request, _ []byte) (any, error) {

@@ -63,16 +63,20 @@ func (s *Server) watchTable(w http.ResponseWriter, r *http.Request, _ []byte) er
 	if err != nil {
 		return err
 	}
-	id := s.node.Status().Log
-	log := hex.EncodeToString(id[:4])
+	now := s.node.Status()
+	log := hex.EncodeToString(now.Log[:4])
 	at, err := resumeIndex(r, log)
 	if err != nil {
 		return err
 	}
 	// From now on, this node's rows are not older than those that the client got from another one.
+	view := s.node.Tables.View
+	if now.Replica != nil && now.Replica.Loaded && at <= now.Applied { // a replica needs no network for that
+		view = s.node.Tables.ViewLocal
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), defaultTimeout)
 	defer cancel()
-	if err := s.node.Tables.View(ctx, c.check); err != nil {
+	if err := view(ctx, c.check); err != nil {
 		return err
 	}
 	return s.serveStream(w, r, s.readers, func(st *stream) {

@@ -161,6 +161,7 @@ type membership struct {
 	Network string     `json:"network"`
 	Group   string     `json:"group"`
 	Role    codec.Role `json:"role"`
+	Replica bool       `json:"replica,omitempty"` // Role is observer then, so that no older version starts the node as a voter
 }
 
 // readMembership returns the membership of a data directory. It is zero if there is none,
@@ -204,7 +205,9 @@ func (p *plan) loadMembership(roleSaid bool) error {
 	p.group.Name = cmp.Or(p.group.Name, m.Group, logmesh.DefaultGroup)
 	same := m.Network == p.node.Network && m.Group == p.group.Name
 	if same && !roleSaid {
-		p.group.Role = m.Role
+		if p.node.Replica = m.Replica; !m.Replica {
+			p.group.Role = m.Role
+		}
 	}
 	p.guest = m.Group != "" && !same && holdsGroup(p.node.Data, m.Group)
 	return nil
@@ -219,7 +222,11 @@ func (p *plan) saveMembership(ctx context.Context, group *logmesh.Group) {
 	if _, err := group.Wait(ctx, knowsLog); err != nil {
 		return // the next start tries again
 	}
-	if err := (membership{p.node.Network, p.group.Name, p.group.Role}).write(p.node.Data); err != nil {
+	m := membership{Network: p.node.Network, Group: p.group.Name, Role: p.group.Role, Replica: p.node.Replica}
+	if m.Replica {
+		m.Role = codec.RoleObserver
+	}
+	if err := m.write(p.node.Data); err != nil {
 		p.node.Logger.Warn("the next start needs network and group again", "err", err)
 	}
 }

@@ -46,17 +46,28 @@ func (a *app) follow(ctx context.Context, status func() logmesh.Status, log *slo
 		st, now := status(), time.Now()
 		f.see(st, now)
 		manager.see(st, now)
-		if st.Phase == logmesh.PhaseOnline || now.Sub(began) > followStart {
-			tick.Reset(followLater)
-		} else {
-			tick.Reset(followEvery)
-		}
+		tick.Reset(followPause(st, now.Sub(began), manager))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+// followPause returns the time until the next look at a node that has run for a time. manager may be nil.
+func followPause(st logmesh.Status, ran time.Duration, manager *notifier) time.Duration {
+	online := st.Phase == logmesh.PhaseOnline
+	switch {
+	case st.Replica != nil && (online || ran > readyAtLatest):
+		if manager != nil && manager.watchdog > 0 {
+			return max(min(replicaEvery, manager.watchdog/4), followLater)
+		}
+		return replicaEvery
+	case online || ran > followStart:
+		return followLater
+	}
+	return followEvery
 }
 
 // see reports each state once, and its progress at intervals.
@@ -91,6 +102,8 @@ func state(st logmesh.Status) (state, progress string) {
 		return "catching up", syncLine(*st.Sync)
 	case st.Phase == logmesh.PhaseReplaying && st.Replay != nil:
 		return "replaying its own log", fmt.Sprintf("%s of %s entries, %s", show.Count(st.Replay.Index), show.Count(st.Replay.Of), show.Left(st.Replay.Left))
+	case st.Error == "" && show.Stale(st): // without the lag, which changes
+		return "stale: local reads go on, and `logmesh status` says what the replica waits for", ""
 	}
 	if why := api.NotReady(st); why != "" {
 		if i := slices.IndexFunc(st.Alerts, func(a logmesh.Alert) bool { return a.ID == status.AlertLogEnded }); i >= 0 {
@@ -112,7 +125,7 @@ func state(st logmesh.Status) (state, progress string) {
 // group is opened, checked or repaired, which can take hours, the databases must have read
 // or written something. So a node that hangs gives no sign.
 //
-// READY=1 is sent when the group is usable on this node. A node that waits for others
+// READY=1 is sent when the group is usable on this node, or a replica is loaded. A node that waits for others
 // must not delay the start of other services. So it is ready after readyAtLatest at the
 // latest, and STATUS says what it waits for.
 type notifier struct {
@@ -150,7 +163,7 @@ func (n *notifier) see(st logmesh.Status, now time.Time) {
 		n.since = now
 	}
 	var lines []string
-	if !n.ready && (api.NotReady(st) == "" || now.Sub(n.since) >= readyAtLatest) {
+	if !n.ready && (api.ServesLocally(st) || now.Sub(n.since) >= readyAtLatest) {
 		n.ready = true
 		lines = append(lines, "READY=1")
 	}

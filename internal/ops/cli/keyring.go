@@ -143,9 +143,12 @@ const keysEvery = 2 * time.Second
 // follow gives the group the keys in a file that changes, until ctx ends. It stores the keys in the data directory
 // when the node knows the group's log, because a peer has then proved one of them.
 func (k *keyring) follow(ctx context.Context, group *logmesh.Group, log *slog.Logger) {
-	stored, warned := false, ""
+	stored, warned, every := false, "", keysEvery
+	if group.Status().Replica != nil {
+		every = replicaEvery
+	}
 	for ctx.Err() == nil {
-		wait, cancel := context.WithTimeout(ctx, keysEvery)
+		wait, cancel := context.WithTimeout(ctx, every)
 		if stored || warned != "" {
 			<-wait.Done()
 		} else {

@@ -44,7 +44,6 @@ type plan struct {
 // plan derives the plan from the settings. It reports all errors together.
 func (a *app) plan(f runFlags) (p plan, err error) {
 	p.flags, p.node, p.group, p.instance = f, f.node, f.member, api.NewInstance()
-	a.reportRestart()
 	guardErr := a.planGuard(&p)
 	for _, tag := range f.node.Tags {
 		if slip := text.Slip(tag); slip != nil {
@@ -54,7 +53,7 @@ func (a *app) plan(f runFlags) (p plan, err error) {
 	t := a.table()
 	p.httpAny = t.Lookup("http").Origin.Source == config.FromDefault
 	p.node.Data, err = a.dataPath()
-	err = errors.Join(guardErr, err, p.peers(), p.planDHT(), p.group.Role.UnmarshalText([]byte(f.role)), p.group.Priority.UnmarshalText([]byte(f.priority)))
+	err = errors.Join(guardErr, err, p.peers(), p.planDHT(), p.setRole(f.role), p.group.Priority.UnmarshalText([]byte(f.priority)))
 	if p.group.Voters != 0 && !p.group.Found {
 		err = errors.Join(err, usagef("%v is for --found: a group's founding decides it", t.Lookup("voters").Origin))
 	}
@@ -67,6 +66,8 @@ func (a *app) plan(f runFlags) (p plan, err error) {
 	if t.Lookup("listen").Origin.Source == config.FromLastStart {
 		p.lastPorts = samePlaces(f.node.Listen, datadir.Listened(p.node.Data))
 	}
+	err = errors.Join(err, a.planReplicas(&p))
+	a.reportRestart()
 	if !p.guest {
 		p.recorder = a.newStartRecorder(p.node.Data, p.group.Name)
 	}

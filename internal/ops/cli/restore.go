@@ -182,7 +182,7 @@ func (r *restore) restore(b logmesh.Backup, in io.Reader) error {
 	}
 	defer dir.close()
 	old := readMembership(data) // it may be of a group that was moved away
-	names := membership{b.Network, cmp.Or(r.cfg.Group, b.Group), codec.RoleVoter}
+	names := membership{Network: b.Network, Group: cmp.Or(r.cfg.Group, b.Group), Role: codec.RoleVoter}
 	free := old.Group == "" || !holdsGroup(data, old.Group)
 	if free {
 		if err := names.write(data); err != nil {

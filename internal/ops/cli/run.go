@@ -76,6 +76,7 @@ status 0) or is removed from it (exit status 3).`,
 		Example: `  logmesh run --found
   logmesh run --data node2 --group-key group.key --join logmesh1:…
   logmesh run --data node2 --join-file secret.ticket
+  logmesh run --data shop --role replica --join-file shops.ticket
   logmesh run --data node3 --group-key group.key --join /ip4/192.0.2.7/tcp/4001/p2p/12D3KooW…
   logmesh run --network prod --listen /ip4/0.0.0.0/tcp/4001 --group-key group.key --found --voters 5`,
 		Args: exactArgs(),
@@ -169,6 +170,8 @@ func (a *app) serve(ctx context.Context, p plan) (err error) {
 			a.say("this node was removed, and waits for a leader that says whether it may return")
 		case stopped != nil && errors.Is(err, logmesh.ErrRemoved):
 			return p.explain(stopped) // Join says that the node may not return
+		case errors.Is(err, errGroupStopped) && errors.Is(err, logmesh.ErrLogEnded):
+			a.say("the group was recovered or restored: this replica goes on with its new log")
 		case errors.As(err, &damaged) && damaged.Repairable && repairs < maxRepairs:
 			repairs++
 			a.say("%v", damaged.Cause)
@@ -334,7 +337,9 @@ func (a *app) announce(p plan, node *logmesh.Node, group *logmesh.Group, apiAddr
 	}
 	line("  API        %s", shownAPI(apiAddr))
 	line("  data       %s", p.node.Data)
-	if group.Status().Restricted || p.invited {
+	if p.node.Replica {
+		line("  role       replica")
+	} else if group.Status().Restricted || p.invited {
 		line("  the group is restricted: `logmesh ticket --right read` invites nodes, and `--right operate` voters")
 	} else {
 		line("  join with  %s", shell.Line(programName(), "run", "--data", nextDirName(p.node.Data), "--group-key", key, "--join"))

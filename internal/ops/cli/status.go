@@ -179,7 +179,15 @@ func screen(st logmesh.Status) string {
 	for i, line := range show.Wrap(phase(st), screenColumns-10, 2) {
 		add([]string{"phase", ""}[i], "%s", line)
 	}
-	add("leader", "%s  term %d", cmp.Or(string(st.Leader), "none known"), st.Term)
+	if st.Replica != nil {
+		add("leader", "%s", cmp.Or(string(st.Leader), "none known"))
+		add("follows", "%s", strings.Join(show.Following(st), "  "))
+	} else {
+		add("leader", "%s  term %d", cmp.Or(string(st.Leader), "none known"), st.Term)
+	}
+	if st.Feed != nil {
+		add("feeds", "%s", strings.Join(show.Feeding(st.Feed), "  "))
+	}
 	own, relays := addrs.Own(st.Reach)
 	if len(own) > 0 {
 		add("address", "%s", ownAddress(own, len(relays) > 0))

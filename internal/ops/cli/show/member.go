@@ -47,8 +47,11 @@ func Priority(m logmesh.MemberStatus) string {
 	return m.Priority.String()
 }
 
-// Own returns this node as a member. It is zero before the node has joined.
+// Own returns this node as a member. It is zero before the node has joined. For a replica it has only the right.
 func Own(st logmesh.Status) logmesh.MemberStatus {
+	if r := st.Replica; r != nil {
+		return logmesh.MemberStatus{Right: r.Right, Invitation: r.Invitation}
+	}
 	for _, m := range st.Members {
 		if m.Self {
 			return m

@@ -47,6 +47,26 @@ func (c canvas) progressPanel() panel {
 	))
 }
 
+// replicaPanel shows the parent of a replica, and the replicas below a server or a feeder.
+func (c canvas) replicaPanel() panel {
+	var lines []string
+	add := func(name string, parts []string) {
+		parts[0] = c.paint(strong, name) + " " + show.Clean(parts[0])
+		lines = append(lines, c.parts(parts...))
+	}
+	st := c.Picture.Status
+	if st.Replica != nil {
+		add("FOLLOWS", show.Following(st))
+	}
+	if st.Feed != nil {
+		add("FEEDS", show.Feeding(st.Feed))
+	}
+	if lines == nil {
+		return panel{}
+	}
+	return textPanel(lines...)
+}
+
 // syncPanels shows a catch-up: its progress and its limit, the block map, and the
 // peers.
 func (c canvas) syncPanels(y logmesh.SyncStatus) []panel {

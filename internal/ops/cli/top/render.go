@@ -64,7 +64,7 @@ func (c canvas) framed(panels ...panel) []string {
 
 // overview returns the panels of the first page.
 func (c canvas) overview() []panel {
-	panels := []panel{c.alertPanel(), c.progressPanel()}
+	panels := []panel{c.alertPanel(), c.progressPanel(), c.replicaPanel()}
 	if y := c.live(); y != nil {
 		panels = append(panels, c.syncPanels(*y)...)
 	}
@@ -87,7 +87,11 @@ func (c canvas) title() []string {
 		return []string{first}
 	}
 	if c.Away == nil {
-		right := string(st.Phase) + "  " + c.Now.Format(show.Clock)
+		phase := string(st.Phase)
+		if show.Stale(st) && st.Sync == nil && st.Error == "" {
+			phase = "stale"
+		}
+		right := phase + "  " + c.Now.Format(show.Clock)
 		if c.Paused {
 			right = c.paint(caution, "PAUSED") + "  " + right
 		}
@@ -131,11 +135,14 @@ func (c canvas) nodeLine() string {
 	if st.Leader != "" && st.Leader == st.Peer {
 		leader = "leads"
 	}
+	if st.Replica == nil { // a replica knows no term
+		leader += fmt.Sprintf(", term %d", st.Term)
+	}
 	role := st.Role
 	if own := show.Own(st); own.Right != 0 { // the group is restricted
 		role += ", may " + own.Right.String()
 	}
-	return c.parts("node "+st.Peer.Short()+" ("+role+")", fmt.Sprintf("%s, term %d", leader, st.Term),
+	return c.parts("node "+st.Peer.Short()+" ("+role+")", leader,
 		c.paint(caution, show.Clean(c.Notice)), "at "+show.Clean(c.Addr), show.Clean(st.Machine))
 }
 
