@@ -35,6 +35,11 @@ const (
 	AlertClockDiffers   = "clock-differs"   // this node's wall clock is more than a day off
 	AlertBackupOld      = "backup-old"      // this node has missed a scheduled backup
 	AlertLogDiffers     = "log-differs"     // a peer holds the log of another founding
+
+	AlertReplicaStale     = "replica-stale"     // the copy of this replica is older than its MaxLag, or of unknown age
+	AlertReplicasUnsigned = "replicas-unsigned" // a server's program is too old to sign for replicas
+	AlertReplicasFull     = "replicas-full"     // this node has refused replicas for lack of places
+	AlertReplicasBehind   = "replicas-behind"   // many replicas below this node are stale
 )
 
 // Alerts returns the ids of all alerts, the most important first.
@@ -42,6 +47,7 @@ func Alerts() []string {
 	return []string{
 		AlertStopped, AlertLogEnded, AlertLogDiffers, AlertLogDispute, AlertStateDiffers, AlertDuplicate, AlertDiskFull, AlertBlocksMissing, AlertDiskDamaged,
 		AlertNoQuorum, AlertNoLeader, AlertKeyDiffers, AlertMachineDiffers, AlertVersionDiffers, AlertPeerLied, AlertSyncStalled, AlertMemberDown,
+		AlertReplicaStale, AlertReplicasUnsigned, AlertReplicasFull, AlertReplicasBehind,
 		AlertClockGap, AlertClockDiffers, AlertBackupOld, AlertDiskSlow,
 	}
 }

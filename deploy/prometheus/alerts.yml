@@ -88,6 +88,13 @@ groups:
         annotations:
           summary: "the last good backup of {{ $labels.instance }} is {{ $value | humanizeDuration }} old"
           runbook: docs/alerts.md#backup-old
+      - alert: LogmeshFeedNearlyFull
+        expr: sum by (job, group) (logmesh_feed_children) > 0.9 * sum by (job, group) (logmesh_feed_places)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the servers and feeders of group {{ $labels.group }} have few places left for replicas"
+          runbook: docs/alerts.md#replicas-full
       - alert: LogmeshRestarts
         expr: changes(process_start_time_seconds[30m]) > 3 and on (job, instance) max_over_time(logmesh_node_info[30m])
         labels: {severity: warning}

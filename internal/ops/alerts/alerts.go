@@ -34,10 +34,15 @@ type problemState struct {
 // Look returns the problems of now, and the alerts among them, the most important first.
 // A problem that is in before lasts since then.
 func Look(before Seen, s *status.Status, syncs []status.SyncStatus, refusals []p2p.Refusal, now time.Time) (Seen, []status.Alert) {
-	return before.next(now, slices.Concat(
+	problems := slices.Concat(
 		ownProblems(s, now), memberProblems(s, refusals, now), stateProblems(s.Compared), backupProblems(s.Backups), clockProblems(s),
 		syncProblems(cmp.Or(s.Sync, s.LastSync), now), wrongBlockProblems(syncs, now), refusalProblems(refusals, now),
-	))
+		replicaProblems(s), feedProblems(s),
+	)
+	if s.Replica != nil {
+		problems = slices.DeleteFunc(problems, func(p problem) bool { return slices.Contains(onlyOnMembers, p.id) })
+	}
+	return before.next(now, problems)
 }
 
 func (a Seen) next(now time.Time, problems []problem) (Seen, []status.Alert) {

@@ -80,6 +80,9 @@ func TestEveryAlert(t *testing.T) {
 	all = append(all, backupProblems(&status.Backups{Every: time.Hour, Last: "file", Age: 2 * time.Hour})...)
 	all = append(all, backupProblems(&status.Backups{Every: time.Hour, Last: "file", Age: 119 * time.Minute, Error: "once"})...)
 	all = append(all, clockProblems(&status.Status{Phase: status.PhaseOnline, Leader: "me", ClockGap: 48 * time.Hour, ClockAhead: -48 * time.Hour})...)
+	all = append(all, replicaProblems(&status.Status{Replica: &status.Replica{Loaded: true, Stale: true}})...)
+	all = append(all, feedProblems(&status.Status{Feed: &status.Feed{Full: true, Replicas: 3, Stale: 3}})...)
+	all = append(all, feedProblems(&status.Status{Feed: &status.Feed{Older: []codec.PeerID{"old"}}})...)
 	var ids []string
 	for _, a := range all {
 		require.NotEmpty(t, a.text)

@@ -138,6 +138,12 @@ func metricNames(expr string) (names []string) {
 var atTimes = map[string]string{
 	"logmesh_group_member_rtt_seconds": "with other members",
 	"logmesh_catchup_left_seconds":     "while a catch-up runs",
+	"logmesh_feed_children":            "with replicas",
+	"logmesh_feed_places":              "with replicas",
+	"logmesh_feed_replicas":            "with replicas",
+	"logmesh_feed_stale_replicas":      "with replicas",
+	"logmesh_feed_lag_seconds":         "with replicas",
+	"logmesh_feed_version_replicas":    "with replicas",
 }
 
 // deployed checks that a scrape has every metric that the alert rules and the

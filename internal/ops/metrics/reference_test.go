@@ -37,6 +37,8 @@ var subsystems = []struct{ name, about string }{
 	{"ledger", "The ledger"},
 	{"catchup", "Catch-up"},
 	{"provider", "Serving blocks"},
+	{"replica", "This node as a replica"},
+	{"feed", "The replicas below a server or a feeder, if any has asked lately"},
 	{"network", "The network"},
 	{"relay", "Relays and hole punching"},
 	{"gossip", "Gossip"},
