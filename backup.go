@@ -101,6 +101,9 @@ func (g *Group) backup(ctx context.Context, w io.Writer, least func() (at codec.
 
 // hasJoined reports whether this node's log reaches the entry that has made it a member.
 func (g *Group) hasJoined() bool {
+	if g.node.cfg.Replica {
+		return Loaded(g.actors.Status())
+	}
 	l := g.member.Ledger
 	at, config := l.RaftApplied()
 	_, member := config.Member(l.RaftID())

@@ -98,6 +98,9 @@ func (g *Group) explain(err error) error {
 
 // removedAt returns the error of this node after the entry at an index has removed it.
 func (g *Group) removedAt(index codec.Index) *RemovedError {
+	if g.node.cfg.Replica {
+		return &RemovedError{Index: index, Revoked: true}
+	}
 	_, config := g.member.Ledger.RaftApplied()
 	left := g.dir() != "" && groupdir.HasLeft(g.dir(), g.member.Ledger.RaftID())
 	return &RemovedError{Index: index, Dir: g.dir(), Revoked: config.Restricted && !left}

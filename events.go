@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/logmesh/logmesh/actors/coordinator"
+	"github.com/logmesh/logmesh/actors/follower"
 	"github.com/logmesh/logmesh/actors/raft"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
@@ -109,6 +110,10 @@ func (g *Group) recordEvents(n any) {
 		for _, e := range memberEvents(n.Before, n.Now) {
 			g.events.add(e)
 		}
+	case follower.ParentIs:
+		g.events.add(parentEvent(n.Peer))
+	case follower.LogEnded:
+		g.succession.logEnded(n.Next)
 	case coordinator.SyncBegan:
 		g.events.add(Event{
 			Type: status.EventSyncStarted, Session: n.Session,
@@ -133,6 +138,13 @@ func leaderEvent(n raft.LeaderIs) Event {
 		e.Text = fmt.Sprintf("%s leads in term %d", n.Peer.Short(), n.Term)
 	}
 	return e
+}
+
+func parentEvent(parent PeerID) Event {
+	if parent == "" {
+		return Event{Type: status.EventParent, Text: "this replica follows nobody"}
+	}
+	return Event{Type: status.EventParent, Peer: parent, Text: "this replica follows " + parent.Short()}
 }
 
 // memberEvents are the differences of two configurations. The first that is known

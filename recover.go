@@ -152,7 +152,7 @@ func (cfg RecoverConfig) explain(err error) error {
 // to ask. Otherwise it returns nil.
 func (g *Group) holdRecovered() func() string {
 	l := g.member.Ledger
-	if _, config := l.RaftApplied(); len(g.node.dial) == 0 || !groupdir.JustRecovered(config, l.LastIndex()) {
+	if _, config := l.RaftApplied(); len(g.node.dial) == 0 || g.node.cfg.Replica || !groupdir.JustRecovered(config, l.LastIndex()) {
 		return nil
 	}
 	restored, began := groupdir.Restored(g.dir(), l.LogID()), time.Now()

@@ -70,7 +70,7 @@ func (g *Group) statusAndProblems() (Status, alerts.Seen) {
 			s.Members[i].RTT = g.node.net.RTT(m.Peer)
 		}
 	}
-	if len(s.Bonds) == 0 && (s.Phase == PhaseJoining || s.Phase == PhaseRepairing) {
+	if g.succession.describe(&s); len(s.Bonds) == 0 && (s.Replica == nil || s.Log.IsZero() && len(s.Unreachable) > 0) && (s.Phase == PhaseJoining || s.Phase == PhaseRepairing) {
 		s.Detail = strings.TrimPrefix(s.Detail+"; "+g.whyNoBond(s), "; ")
 	}
 	s.Compared, s.Backups = g.compared.Load(), g.backups.Status()

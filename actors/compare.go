@@ -40,6 +40,9 @@ func compare(ctx context.Context, g *Group) (out status.Comparison, err error) {
 	if !g.running() {
 		return out, ErrClosed
 	}
+	if g.replicas.is() {
+		return out, &RefusedError{Reason: "a replica compares no states: ask a server"}
+	}
 	all := map[codec.PeerID]pageSource{g.cfg.Self: ownPages{g}}
 	var conns []Conn
 	defer func() {

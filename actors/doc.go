@@ -11,6 +11,8 @@
 //	provider     the sync streams of peers
 //	raft         the Raft core and its log    internal/engine/consensus; internal/engine/membership for rights
 //	raft/saver   the writes that Raft syncs
+//	feed         the requests of replicas     internal/engine/replica
+//	follower     a replica's log              internal/engine/replica; it takes the place of raft and raft/saver
 //
 // This package has the Group, which starts the actors and is their face to the node, and the Handler, which the network calls.
 // The actors' packages promise no compatibility. The public API is the root package.

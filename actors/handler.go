@@ -231,6 +231,9 @@ func (h *Handler) Called(ctx context.Context, from codec.PeerID, m codec.Message
 // Ask passes the request of a peer, or of this node, to the Raft actor. It calls reply once,
 // unless the group stops before. reply must return at once.
 func (h *Handler) Ask(from codec.PeerID, m codec.Message, reply func(codec.Answer)) {
+	if h.g.replicas.call(from, m, reply) {
+		return
+	}
 	if q, ok := m.(*codec.Present); ok {
 		a := codec.Answer{Status: codec.CallOK}
 		if refusal := h.g.invitees.Present(h.g.cfg.Scheduler.Now(), from, q); refusal != "" && h.g.Restricted() {
@@ -264,6 +267,30 @@ func (h *Handler) call(from codec.PeerID, m codec.Message, reply func(codec.Answ
 	if !h.g.send(&h.g.raft.Address, raft.Call{Peer: from, Message: m, Reply: answered}) {
 		answered(actor.ClosedAnswer)
 	}
+}
+
+// ReplicaBonded says that a replica has proved the group key. invitation may be nil.
+func (h *Handler) ReplicaBonded(peer codec.PeerID, invitation *codec.Present) {
+	h.g.invitees.PresentReplica(peer, invitation)
+}
+
+// ReplicaUnbonded says that the bond with a replica has ended.
+func (h *Handler) ReplicaUnbonded(peer codec.PeerID) { h.g.invitees.ForgetReplica(peer) }
+
+// Followed answers a peer's Follow. It returns nil if ctx ends or the group stops before.
+func (h *Handler) Followed(ctx context.Context, from codec.PeerID, m *codec.Follow) *codec.Feed {
+	var gone func()
+	a, err := await(ctx, h.g, func(done func(*codec.Feed)) { gone = h.Follow(from, m, done) })
+	if err != nil {
+		gone()
+	}
+	return a
+}
+
+// Follow is Followed without waiting. It calls reply once, unless the group stops or gone is called before. reply must
+// return at once.
+func (h *Handler) Follow(from codec.PeerID, m *codec.Follow, reply func(*codec.Feed)) (gone func()) {
+	return h.g.replicas.follow(from, m, reply)
 }
 
 // isBootstrap reports whether a peer is a bootstrap peer.

@@ -162,6 +162,9 @@ func (g *Group) hasRemoved(m codec.Message) bool {
 // Leave asks the leader to remove this node and repeats the request until that is done.
 // The group then stops on this node. The errors are those of Change.
 func (g *Group) Leave(ctx context.Context) error {
+	if g.replicas.is() {
+		return &RefusedError{Reason: "a replica is no member: close it, and remove it at a server if the group is restricted"}
+	}
 	g.leaving.Store(true)
 	id := g.cfg.Ledger.RaftID()
 	config, err := g.Change(ctx, &codec.Leave{RaftID: id})
@@ -198,7 +201,7 @@ func (g *Group) checkLeaderKnows(change codec.Message) error {
 // ErrAlone if there is nobody else, and that of ctx if the members did not get to one index in time.
 func (g *Group) Compare(ctx context.Context) (out status.Comparison, err error) {
 	for range compareTries {
-		if out, err = compare(ctx, g); err == nil || errors.Is(err, ErrAlone) || errors.Is(err, ErrClosed) || ctx.Err() != nil {
+		if out, err = compare(ctx, g); err == nil || errors.Is(err, ErrAlone) || errors.Is(err, ErrClosed) || g.replicas.is() || ctx.Err() != nil {
 			break
 		}
 		select { // a peer keeps one stream of this node, and a catch-up may have opened another one

@@ -29,9 +29,13 @@ func (g *Group) Status() status.Status {
 		if !isDone(g.done) {
 			s.Bonds = g.network.Bonds()
 		}
-		if v := g.raft.View(); v != nil {
+		if v := g.view(); v != nil {
 			x.raft = *v
 		}
+		if v := g.replicas.follower.View(); v != nil && v.Parent != "" && !isDone(g.done) {
+			s.Bonds = []codec.PeerID{v.Parent}
+		}
+		s.Feed = g.replicas.feed.Status(x.now)
 		x.replay, _ = g.replay.View()
 		if last := g.coordinator.Session(); last != nil && last.Finished {
 			s.LastSync = last
@@ -55,11 +59,21 @@ func (g *Group) Status() status.Status {
 	}
 	s.Damage = cmp.Or(g.replay.Damage().Problem("state", x.now), g.raft.Damage().Problem("log", x.now))
 	s.Stalled = x.stalled()
-	s.Phase = x.phase(&s)
+	if g.replicas.is() {
+		g.replicas.describe(&s, x.now)
+	}
+	var waits string
+	if s.Replica != nil && !isDone(g.done) {
+		s.Phase, waits = g.replicas.phase(&s, v.Wait)
+	} else {
+		s.Phase = x.phase(&s)
+	}
 	if s.Phase == status.PhaseReplaying {
 		s.Replay = x.replay.Status(v.Commit, x.now)
 	}
-	s.Detail = x.detail(&s)
+	if s.Detail = waits; waits == "" {
+		s.Detail = x.detail(&s)
+	}
 	return s
 }
 
@@ -138,15 +152,35 @@ func (g *Group) roleOf(p codec.PeerID) codec.Role {
 // Restricted reports whether the group is restricted, as far as this node knows.
 func (g *Group) Restricted() bool {
 	v := g.view()
-	return v != nil && v.Rights.Restricted
+	return v != nil && (v.Rights.Restricted && !g.replicas.is() || g.replicas.is() && v.Members.Restricted)
 }
 
-// RightOf returns what a peer may do in the group. It is 0 for a peer that is no member of a restricted group.
+// RightOf returns what a peer may do in the group. It is 0 for a peer that is neither a member nor a replica of a restricted group.
 func (g *Group) RightOf(peer codec.PeerID) codec.Right {
-	if v := g.view(); v != nil {
-		return v.Rights.RightOf(peer)
+	v := g.view()
+	if v == nil {
+		return codec.RightOperate
 	}
-	return codec.RightOperate
+	if right := v.Rights.RightOf(peer); right != 0 {
+		return right
+	}
+	return g.replicas.grant(peer).Right
+}
+
+// GrantOf returns what a restricted group knows about a member or a replica. It is zero for other peers.
+func (g *Group) GrantOf(peer codec.PeerID) codec.Grant {
+	if v := g.view(); v != nil {
+		if m, ok := v.Rights.ByPeer(peer); ok {
+			return m.Grant
+		}
+	}
+	return g.replicas.grant(peer)
+}
+
+// Replicas returns the replicas that follow a server or its feeders, sorted by id, and the servers that did not answer.
+// The error is a *RefusedError on a node that is no member, ErrClosed, or that of ctx.
+func (g *Group) Replicas(ctx context.Context) (list []codec.Replica, silent []codec.PeerID, err error) {
+	return g.replicas.list(ctx)
 }
 
 // Invited reports whether a peer may join the restricted group, or is a member.
@@ -155,9 +189,9 @@ func (g *Group) Invited(peer codec.PeerID) bool {
 	return v != nil && g.invitees.RightOf(g.cfg.Scheduler.Now(), v.Rights, peer) != 0
 }
 
-// Denied returns a *DeniedError if this node may not send a message of a type. It returns nil before the node is a member.
+// Denied returns a *DeniedError if this node may not send a message of a type. It returns nil before the node is a member, or a loaded replica.
 func (g *Group) Denied(t codec.FrameType) error {
-	if g.Role() == 0 {
+	if v := g.view(); g.Role() == 0 && (!g.replicas.is() || v == nil || !v.Open) {
 		return nil
 	}
 	return g.denied(g.cfg.Self, t)

@@ -31,7 +31,7 @@ func (x *views) member(m codec.Member, s *status.Status) status.MemberStatus {
 		}
 	}
 	far := raft.Distant(x.raft.Members, x.raft.Role, m) // it does not report to this node, or not any more
-	out.Distant = far && !out.Connected
+	out.Distant = (far || x.g.replicas.is()) && !out.Connected
 	if r, ok := x.raft.Reports[m.RaftID]; out.Self {
 		out.Applied, out.Trails, out.Digest = x.replay.Applied, int64(x.raft.Commit-min(x.raft.Commit, x.replay.Applied)), x.replay.Block
 		out.Priority = x.g.raft.Priority()
@@ -63,7 +63,7 @@ func (x *views) phase(s *status.Status) status.Phase {
 	fetches := s.Sync != nil && s.Sync.Needed > 0
 	lacksBlocks := fetches && s.Sync.Needed > s.Sync.Done && !x.g.coordinator.InBackground()
 	switch {
-	case isDone(x.g.done) && (errors.Is(x.g.Err(), ErrRemoved) || x.raft.Open && x.raft.Role == 0):
+	case isDone(x.g.done) && (errors.Is(x.g.Err(), ErrRemoved) || x.raft.Open && x.raft.Role == 0 && s.Replica == nil):
 		return status.PhaseRemoved
 	case isDone(x.g.done):
 		return status.PhaseStopped

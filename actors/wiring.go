@@ -20,7 +20,7 @@ import (
 	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
-// spawn starts the actors, and introduces them to each other. The Raft actor starts last, because it sends the first
+// spawn starts the actors, and introduces them to each other. The Raft actor or the follower starts last, because it sends the first
 // messages to the others.
 func (g *Group) spawn() {
 	cfg := &g.cfg
@@ -32,6 +32,7 @@ func (g *Group) spawn() {
 		IsMember:    func(p codec.PeerID) bool { return g.roleOf(p) != 0 },
 		MayFetch:    func(p codec.PeerID) bool { return g.denied(p, codec.TypeFetch) == nil },
 		Digests:     cfg.State.Digests,
+		Replicas:    provider.Replicas{Is: g.replicas.isReplica, IsFeeder: g.replicas.feed.IsFeeder, Applied: g.appliedBlocks},
 	})
 
 	cfg.State.Reports = g.client.Owns
@@ -39,15 +40,19 @@ func (g *Group) spawn() {
 	executor.Operator = func(p codec.PeerID) (operates, restricted bool) {
 		return g.RightOf(p) == codec.RightOperate, g.Restricted()
 	}
+	log, fetching := &g.raft.Address, g.env("catchup")
+	if g.replicas.is() {
+		log, fetching.Network = &g.replicas.follower.Address, g.replicas.follower.Sources(g.network)
+	}
 	g.replay.Start(g.env("replay"), replay.Config{
-		State: cfg.State, Executor: executor, Client: g.client, Raft: &g.raft.Address, Provider: &g.provider,
-		KeepLog: cfg.KeepLog, Bulk: cmp.Or(cfg.Bulk, state.BulkEntries), Prepare: cmp.Or(cfg.Prepare, catchup.LeastLog),
+		State: cfg.State, Executor: executor, Client: g.client, Raft: log, Provider: &g.provider,
+		KeepLog: cfg.KeepLog, Bulk: cmp.Or(cfg.Bulk, state.BulkEntries), Prepare: g.prepare(),
 		RepairLogger: g.logOf("state"),
 	})
 
 	storer.Start(&g.storer, g.env("catchup"), &g.replay)
 
-	g.coordinator.Start(g.env("catchup"), coordinator.Config{
+	g.coordinator.Start(fetching, coordinator.Config{
 		Group: cfg.Group, State: cfg.State, Storer: &g.storer, Replay: &g.replay,
 		Trust: cfg.Trust, Window: cfg.Window, Uncompressed: cfg.Uncompressed, Archive: cfg.KeepLog < 0,
 		Nonce: g.nonce, Relayed: cfg.Relayed, Took: cfg.CatchUpTook,
@@ -55,6 +60,9 @@ func (g *Group) spawn() {
 		Diverged:    func(d coordinator.Divergence) error { return (*RootError)(&d) },
 	})
 
+	if g.replicas.start(); g.replicas.is() {
+		return
+	}
 	saver.Start(&g.saver, g.env("consensus"))
 
 	core := cfg.Raft
@@ -68,6 +76,22 @@ func (g *Group) spawn() {
 		Removed:       func(at codec.Index, restricted bool) error { return &RemovedError{Index: at, Revoked: restricted} },
 		RepairLogger:  g.logOf("ledger"),
 	})
+}
+
+// prepare returns replay.Config.Prepare. No member asks a replica for a checkpoint.
+func (g *Group) prepare() int64 {
+	if g.replicas.is() {
+		return 0
+	}
+	return cmp.Or(g.cfg.Prepare, catchup.LeastLog)
+}
+
+// appliedBlocks returns the number of whole blocks that replay has applied.
+func (g *Group) appliedBlocks() uint64 {
+	if v, _ := g.replay.View(); v.BlockEnd > 0 {
+		return v.Block.Block + 1
+	}
+	return 0
 }
 
 // env returns the Env of an actor, which logs as a subsystem.

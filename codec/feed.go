@@ -19,7 +19,7 @@ const (
 	MaxPlaces      = 10_000 // replicas that one node feeds
 	MaxWait        = 30_000 // milliseconds of Follow.Wait
 	KeyNameBytes   = 4      // the first bytes of a group key's id, which name the key
-	maxProgram     = 64     // bytes of Replica.Program
+	MaxProgram     = 64     // bytes of Replica.Program
 )
 
 // Claim is what voters sign for replicas: the log up to an index, a head, or the state at an index, a checkpoint.
@@ -212,7 +212,7 @@ func (r *Replica) check() error {
 		return fmt.Errorf("%d bytes of names of keys", len(r.Keys))
 	}
 	return errors.Join(checkText("peer id", string(r.Peer), maxPeer), checkText("peer id", string(r.Parent), maxPeer), checkIndex(r.Applied),
-		checkText("version", r.Program, maxProgram), checkCount("keys", len(r.Keys)/KeyNameBytes, MaxKeys), checkCount("places", int(min(r.Places, MaxPlaces+1)), MaxPlaces))
+		checkText("version", r.Program, MaxProgram), checkCount("keys", len(r.Keys)/KeyNameBytes, MaxKeys), checkCount("places", int(min(r.Places, MaxPlaces+1)), MaxPlaces))
 }
 
 func checkReplicas(list []Replica) error {

@@ -32,6 +32,7 @@ const (
 	EventMemberRemoved EventType = "member-removed" // a member left the configuration
 	EventRole          EventType = "role"           // a member has another role
 	EventLeader        EventType = "leader"         // another leader is known, or none
+	EventParent        EventType = "parent"         // a replica follows another parent, or none
 	EventPeerBonded    EventType = "peer-bonded"    // a peer proved the group key
 	EventPeerLost      EventType = "peer-lost"      // the last connection to a peer ended
 	EventSyncStarted   EventType = "sync-started"   // a catch-up has something to fetch

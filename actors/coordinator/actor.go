@@ -9,6 +9,7 @@
 //	agree.go    which voters count, and the root that they agree on
 //	early.go    the first blocks from a far peer, while the other voters are dialled
 //	state.go    a session that fetches the state instead of the log
+//	signed.go   a session of a replica, for which the voters have signed the root
 //	report.go   what people see of the sessions
 //
 // The mailbox has the frames that the fetch actors pass on, which the streams and the plan's window bound, and the offers by
@@ -39,6 +40,8 @@ type (
 		InBackground bool           // this member lacks nothing, and replaces damaged data. A checkpoint need not be ahead of its rows
 		Reply        *actor.Address // gets VotersStated and Done
 
+		Signed *Signed // for a replica; nil: the voters have to agree
+
 		afterState bool // an earlier session for this Want has chosen or fetched the state
 		optional   bool // State is set only to fetch differences, and the log would do
 	}
@@ -59,6 +62,9 @@ type (
 	Done struct {
 		Err    error
 		Leader codec.PeerID // a voter that has said that it leads; it may be empty
+
+		// NeedsState says that a session with a signed root has fetched nothing, because the state costs less than the blocks.
+		NeedsState bool
 	}
 )
 

@@ -210,6 +210,10 @@ func (c *coordinator) arrived() {
 			return
 		}
 	}
+	if s.want.Signed != nil {
+		c.finish(nil)
+		return
+	}
 	agreed, _, _ := s.agree.Agreed()
 	size, _ := s.agree.Size()
 	switch {
@@ -236,8 +240,8 @@ func (c *coordinator) differs(ours codec.Hash) {
 		Search: catchup.NewSearch(s.root.Blocks), deadline: c.Sched.Now().Add(searchTime),
 		found: Divergence{Blocks: s.root.Blocks, Ours: ours, Theirs: s.root.Root},
 	}
-	for _, p := range s.agree.Voters() {
-		if r, ok := s.offers[p]; ok && r.Head.Blocks >= s.root.Blocks {
+	for _, p := range sortedPeers(s.offers) {
+		if r := s.offers[p]; s.agree != nil && slices.Contains(s.agree.Voters(), p) && r.Head.Blocks >= s.root.Blocks {
 			s.search.found.Peer = p
 			break
 		}

@@ -93,6 +93,9 @@ func (c *coordinator) request(sizes []uint64) codec.AvailabilityRequest {
 	if f := c.s.state; f != nil && f.incoming == nil {
 		r.Mark = f.mark
 	}
+	if signed := c.s.want.Signed; signed != nil {
+		r.Mark = signed.Checkpoint.Index // a provider offers a replica that checkpoint, and makes none for it
+	}
 	if early := c.s.early; early != nil && len(sizes) < codec.MaxSizes && !slices.Contains(sizes, early.root.Blocks) {
 		r.Sizes = append(slices.Clip(sizes), early.root.Blocks)
 	}
@@ -204,7 +207,7 @@ func (c *coordinator) do(effect catchup.Effect) {
 			c.restart()
 			return
 		}
-		if s.state == nil && !s.repairs() { // nobody has the blocks any more
+		if s.state == nil && !s.repairs() && s.want.Signed == nil { // nobody has the blocks any more
 			s.want.State = true
 			c.restart()
 			return

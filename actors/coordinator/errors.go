@@ -1,10 +1,13 @@
 package coordinator
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/logmesh/logmesh/codec"
 )
+
+var errNoSource = errors.New("no server or feeder answers that has the blocks of the signed head")
 
 // Divergence says where this node's log differs from the one that the voters agree on.
 type Divergence struct {

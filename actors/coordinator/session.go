@@ -43,6 +43,7 @@ type session struct {
 	stray       atomic.Uint64 // frames that the fetchers dropped
 	aimed       bool          // it is known whether there are blocks to fetch
 	finished    bool          // the plan has finished
+	needsState  bool          // see Done
 
 	state     *stateFetch        // nil: it fetches blocks
 	agree     *catchup.Agreement // nil: the voters are not known, or this is a repair
@@ -111,6 +112,10 @@ func (c *coordinator) wanted(w Want) {
 		c.bonded(p)
 	}
 	c.s.stopCheck = c.inSession(askDirectly, c.check)
+	if w.Signed != nil {
+		w.Signed.begin(c)
+		return
+	}
 	if w.Repair == nil {
 		c.chooseVoters()
 	}
@@ -145,6 +150,8 @@ func (c *coordinator) check() {
 	s := c.s
 	if s.search != nil {
 		c.searchOn(nil)
+	} else if s.want.Signed != nil {
+		s.want.Signed.check(c)
 	} else {
 		c.askPeers()
 	}
@@ -247,6 +254,8 @@ func (c *coordinator) offered(m fetch.Offered) {
 	}
 	c.stepOffer(m.Peer, m.Reply)
 	switch {
+	case c.s == s && s.want.Signed != nil:
+		s.want.Signed.offered(c)
 	case c.s != s || s.agree == nil:
 	case s.search == nil:
 		s.agree.Attested(m.Peer, m.Reply)
@@ -268,7 +277,7 @@ func (c *coordinator) finish(err error) {
 	if c.s != nil {
 		s := c.s
 		c.report.publish(s, c.end(err))
-		done := Done{Err: err}
+		done := Done{Err: err, NeedsState: s.needsState}
 		if s.agree != nil && slices.Contains(s.agree.Voters(), c.leader) {
 			done.Leader = c.leader
 		}

@@ -246,7 +246,7 @@ func (c *coordinator) fetchPages() {
 func (c *coordinator) stateReplaced(m replay.StateReplaced) {
 	switch {
 	case c.s == nil || c.s.id != m.Session:
-	case m.Err != nil:
+	case m.Err != nil, c.s.want.Signed != nil:
 		c.finish(m.Err)
 	default:
 		c.returnToLog()

@@ -46,7 +46,7 @@ type (
 // checkpoints are the checkpoints that members can fetch.
 type checkpoints struct {
 	env     *actor.Env
-	offered *atomic.Pointer[codec.Checkpoint]
+	offered *atomic.Pointer[[]codec.Checkpoint]
 
 	list     []*servedCheckpoint // the newest is the last
 	stopTidy func()              // stops the timer for tidy; may be nil
@@ -91,7 +91,7 @@ func (cs *checkpoints) discard(c *servedCheckpoint) {
 
 // tidy discards the checkpoints that were not used for a while.
 func (cs *checkpoints) tidy() {
-	newest, next := codec.Checkpoint{}, MaxIdle
+	offered, next := []codec.Checkpoint{}, MaxIdle
 	for i, c := range slices.Backward(slices.Clone(cs.list)) {
 		left := replacedIdle
 		if c.maxIdle != 0 {
@@ -104,11 +104,9 @@ func (cs *checkpoints) tidy() {
 			continue
 		}
 		next = min(next, left)
-		if newest.Index == 0 {
-			newest = c.Checkpoint.Checkpoint
-		}
+		offered = append(offered, c.Checkpoint.Checkpoint)
 	}
-	cs.offered.Store(&newest)
+	cs.offered.Store(&offered)
 	if cs.stopTidy != nil {
 		cs.stopTidy()
 	}

@@ -55,6 +55,7 @@ type Config struct {
 	IsMember    func(codec.PeerID) bool
 	MayFetch    func(codec.PeerID) bool           // reports whether a peer has the right to catch up
 	Digests     func(group uint64) []codec.Digest // see state.State.Digests; it may read the disk
+	Replicas    Replicas
 }
 
 // Counts counts what this node served to peers that catch up.
@@ -71,7 +72,7 @@ type Counts struct {
 // Actor is what others have of the provider: its address, and what it publishes. Any goroutine may use it.
 type Actor struct {
 	actor.Address
-	offered atomic.Pointer[codec.Checkpoint]
+	offered atomic.Pointer[[]codec.Checkpoint] // the newest is the first
 	counts  actor.Counter[Counts]
 }
 
@@ -83,10 +84,16 @@ func (a *Actor) Start(env actor.Env, cfg Config) {
 
 // Checkpoint returns the newest checkpoint that members can fetch. Its index is 0 if there is none.
 func (a *Actor) Checkpoint() (c codec.Checkpoint) {
-	if offered := a.offered.Load(); offered != nil {
-		c = *offered
+	if offered := a.offered.Load(); offered != nil && len(*offered) > 0 {
+		c = (*offered)[0]
 	}
 	return c
+}
+
+// Holds reports whether peers can fetch a checkpoint, which need not be the newest.
+func (a *Actor) Holds(c codec.Checkpoint) bool {
+	offered := a.offered.Load()
+	return offered != nil && slices.Contains(*offered, c)
 }
 
 // Counts returns the present counts.
@@ -114,13 +121,14 @@ func newProvider(a *Actor, env actor.Env, cfg Config) *provider {
 
 // session is the stream of one requester.
 type session struct {
-	peer   codec.PeerID
-	conn   stream.Conn
-	closed bool
-	busy   bool  // over the limits: every Fetch is refused
-	unsent int64 // bytes that the stream has not written yet
-	queued int   // blocks and groups of leaves among these bytes
-	rate   rateMeter
+	peer    codec.PeerID
+	conn    stream.Conn
+	closed  bool
+	replica bool  // the peer is one
+	busy    bool  // over the limits: every Fetch is refused
+	unsent  int64 // bytes that the stream has not written yet
+	queued  int   // blocks and groups of leaves among these bytes
+	rate    rateMeter
 
 	lease    catchup.Served
 	last     uint64 // greatest lease number so far
@@ -185,7 +193,8 @@ func (p *provider) opened(m StreamOpened) {
 			break
 		}
 	}
-	s := &session{peer: m.Peer, conn: m.Conn, busy: p.full(m.Peer), leaves: map[uint64]bool{}}
+	s := &session{peer: m.Peer, conn: m.Conn, replica: p.cfg.Replicas.Is != nil && p.cfg.Replicas.Is(m.Peer), leaves: map[uint64]bool{}}
+	s.busy = p.full(s)
 	s.conn.Start(sessionIdle, stream.ProviderFrames,
 		func(f stream.Frame) { p.Address().Send(sessionFrame{s, f}) },
 		func(error) { p.Post(func() { p.remove(s) }) })
@@ -194,11 +203,14 @@ func (p *provider) opened(m StreamOpened) {
 	p.sendOffer(s, codec.AvailabilityRequest{})
 }
 
-// full reports whether one more session, for this peer, would exceed the limits.
-func (p *provider) full(peer codec.PeerID) bool {
+// full reports whether it would exceed the limits to serve one more session.
+func (p *provider) full(next *session) bool {
+	if next.replica {
+		return p.cfg.Replicas.full(p.sessions, next.peer)
+	}
 	served, strangers := 0, 0
 	for _, s := range p.sessions {
-		if s.busy {
+		if s.busy || s.replica {
 			continue
 		}
 		served++
@@ -206,7 +218,7 @@ func (p *provider) full(peer codec.PeerID) bool {
 			strangers++
 		}
 	}
-	return served >= maxSessions || !p.cfg.IsMember(peer) && strangers >= maxSessions-memberSessions
+	return served >= maxSessions || !p.cfg.IsMember(next.peer) && strangers >= maxSessions-memberSessions
 }
 
 func (p *provider) remove(s *session) {
@@ -222,8 +234,22 @@ func (p *provider) remove(s *session) {
 }
 
 func (p *provider) sendOffer(s *session, req codec.AvailabilityRequest) {
-	reply := p.cfg.Offer(req)
+	reply := p.offer(s, req)
 	p.answer(s, &reply)
+}
+
+// offer returns the offer for a session. A replica's mark asks for no checkpoint, but names the one that it fetches.
+func (p *provider) offer(s *session, req codec.AvailabilityRequest) codec.AvailabilityReply {
+	if !s.replica {
+		return p.cfg.Offer(req)
+	}
+	wanted := p.checkpoints.use(req.Mark)
+	req.Mark = 0
+	reply := p.cfg.Offer(req)
+	if reply.Held = p.cfg.Replicas.limit(reply.Held); wanted != nil {
+		reply.Checkpoint = wanted.Checkpoint
+	}
+	return reply
 }
 
 func (p *provider) answer(s *session, m codec.Message) {
@@ -285,11 +311,12 @@ func (p *provider) fetch(s *session, m codec.Fetch) {
 		p.refuse(s, m.Lease)
 		return
 	}
-	s.busy = s.busy && p.full(s.peer)
+	s.busy = s.busy && p.full(s)
+	refused := s.busy || s.replica && p.cfg.Replicas.crowds(p.sessions)
 	s.last, s.lease = m.Lease, catchup.Serve(m)
 	clear(s.leaves)
 	p.counts.Add(func(c *Counts) { c.Leases++ })
-	if s.busy {
+	if refused {
 		p.counts.Add(func(c *Counts) { c.Busy++ })
 		p.end(s, codec.EndBusy)
 	}
@@ -344,7 +371,7 @@ func (p *provider) end(s *session, reason codec.EndReason) {
 	l := &s.lease
 	var now codec.AvailabilityReply
 	if l.Checkpoint == 0 {
-		now = p.cfg.Offer(codec.AvailabilityRequest{})
+		now = p.offer(s, codec.AvailabilityRequest{})
 	} else if from, pages, err := p.source(l); err == nil {
 		now.Held, now.Head = []codec.BlockRange{{To: pages}}, codec.Head{Blocks: pages, Root: from.(*state.Checkpoint).Root}
 	}

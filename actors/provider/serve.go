@@ -114,6 +114,9 @@ func (p *provider) serve(s *session) (wait time.Duration) {
 func (p *provider) read(s *session, number uint64) (out stream.OutBlock, ok bool) {
 	out = stream.OutBlock{Lease: s.lease.Number, Number: number, Buffer: stream.Buffers.Get().(*[]byte), Zstd: s.lease.Zstd}
 	from, _, err := p.source(&s.lease)
+	if s.replica && (s.lease.Checkpoint == 0 && number >= p.cfg.Replicas.Applied() || !p.cfg.MayFetch(s.peer)) { // in this order
+		err = codec.ErrUnavailable
+	}
 	if err == nil {
 		out.Data, err = from.Encoded(number, out.Buffer)
 	}

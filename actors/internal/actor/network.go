@@ -54,7 +54,12 @@ type ConfiguredPeer struct {
 }
 
 // Async returns the Port on a Network. Its requests end with ctx.
-func Async(ctx context.Context, n Network) Port { return asyncNetwork{n, ctx} }
+func Async(ctx context.Context, n Network) Port {
+	if feeds, ok := n.(Feeds); ok {
+		return asyncFeeds{asyncNetwork{n, ctx}, feeds}
+	}
+	return asyncNetwork{n, ctx}
+}
 
 // asyncNetwork is the Port on a Network. Its goroutines wait in place of the actors.
 type asyncNetwork struct {

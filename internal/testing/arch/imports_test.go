@@ -55,6 +55,7 @@ var layers = []layer{
 		"internal/engine/consensus", "internal/engine/ledger", "internal/engine/openfiles", "internal/engine/state/...",
 	}},
 	{"internal/engine/membership", []string{"codec", "internal/engine/access", "internal/engine/consensus", "internal/engine/state"}},
+	{"internal/engine/replica", []string{"codec", "status"}},
 	{"internal/engine/placement", []string{"codec"}},
 	{"internal/engine/clientsession", []string{"codec", "internal/engine/memory", "internal/engine/state"}},
 	{"actors/internal/stream", []string{"codec"}},
@@ -67,7 +68,9 @@ var layers = []layer{
 	{"actors/coordinator", actorMay("actors/fetch", "actors/replay", "actors/storer")},
 	{"actors/raft/saver", actorMay()},
 	{"actors/raft", actorMay("actors/coordinator", "actors/provider", "actors/raft/saver", "actors/replay", "internal/engine/membership", "internal/engine/placement")},
-	{"actors", actorMay("actors/...", "internal/engine/membership")},
+	{"actors/feed", actorMay("actors/provider", "actors/raft", "actors/replay", "internal/engine/replica")},
+	{"actors/follower", actorMay("actors/coordinator", "actors/feed", "actors/provider", "actors/raft", "actors/replay", "internal/engine/replica")},
+	{"actors", actorMay("actors/...", "internal/engine/membership", "internal/engine/replica")},
 	{"p2p", []string{
 		"internal/engine/version", "codec", "status", "mesh", "internal/engine/errno", "internal/engine/openfiles", "internal/engine/pipe",
 		"internal/engine/socket", "internal/engine/text",
@@ -85,7 +88,7 @@ var layers = []layer{
 		"internal/engine/ledger", "internal/engine/consensus", "actors/...", "p2p",
 		"internal/ops/alerts", "internal/ops/backups", "internal/ops/tables", "internal/testing/seam",
 		"internal/ops/metrics", "internal/ops/secret", "internal/engine/text", "internal/engine/database",
-		"internal/engine/datadir",
+		"internal/engine/datadir", "internal/engine/version",
 	}},
 	{"internal/ops/api/transport", nil},
 	{"client", []string{"internal/engine/value", "internal/ops/api/transport"}}, // nothing of a node

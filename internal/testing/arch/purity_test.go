@@ -10,6 +10,7 @@ import (
 // pure are the cores whose steps depend on their arguments alone.
 var pure = []string{
 	"codec", "status", "internal/engine/value", "internal/engine/state", "internal/engine/access", "internal/engine/membership", "internal/engine/lanes",
+	"internal/engine/replica",
 	"internal/engine/catchup", "internal/engine/diff", "internal/engine/consensus", "internal/engine/placement", "internal/testing/sim", "internal/testing/sim/disk",
 }
 
