@@ -137,7 +137,7 @@ type (
 		Checkpoint Index `cbor:"7,keyasint,omitempty"`
 
 		Servers uint64  `cbor:"8,keyasint,omitempty"` // Feed.ServersSum of the list that the sender has
-		Move    bool    `cbor:"9,keyasint,omitempty"` // a leaf asks for feeders with room
+		Move    bool    `cbor:"9,keyasint,omitempty"` // asks for feeders with room
 		Self    Replica `cbor:"10,keyasint,omitzero"`
 
 		// A feeder says where it is reached, how many places are free, and by turns who its leaves are.
@@ -146,6 +146,8 @@ type (
 		Leaves []Replica `cbor:"13,keyasint,omitempty"`
 
 		After PeerID `cbor:"14,keyasint,omitempty"` // AskReplicas: the list begins behind this id
+
+		Feeders []Contact `cbor:"15,keyasint,omitempty"` // with Move, from a server to the leader: its feeders with room
 	}
 	// Feed answers a Follow.
 	Feed struct {
@@ -243,7 +245,7 @@ func (m *Follow) check() error {
 		return fmt.Errorf("a time of %d, a wait of %d ms, and %d free places of %d", m.Time, m.Wait, m.Free, m.Self.Places)
 	}
 	return errors.Join(checkIndex(m.Index, m.Checkpoint), m.Self.check(), checkAddrs(m.Addrs), checkReplicas(m.Leaves),
-		checkText("peer id", string(m.After), maxPeer))
+		checkText("peer id", string(m.After), maxPeer), checkContacts(m.Feeders, MaxFeeders))
 }
 
 func (m *Feed) check() error {

@@ -48,6 +48,7 @@ type parent struct {
 
 	leader       codec.PeerID // that this server is asking for heads; empty: none
 	cancelLeader func()
+	sharedAt     time.Time // when this server last named its feeders to it
 
 	signer signer
 	herd   herd
@@ -119,6 +120,8 @@ func (p *parent) request(r Request) {
 	} else if !v.Lead { // two servers must not keep each other active
 		r.Reply(unavailable("it does not lead"))
 		return
+	} else if m.Move {
+		p.shared.with(func(places *replica.Places) { places.Learn(now, r.Peer, m.Feeders) })
 	}
 	if m.State {
 		p.stateAt = now
@@ -177,7 +180,7 @@ func (p *parent) admit(r Request, now time.Time) (refusal *codec.Feed) {
 }
 
 func full(places *replica.Places) *codec.Feed {
-	return &codec.Feed{Status: codec.FeedFull, Reason: "it feeds as many replicas as it may", Feeders: places.Name()}
+	return &codec.Feed{Status: codec.FeedFull, Reason: "it feeds as many replicas as it may", Feeders: places.Name(true)}
 }
 
 // release frees the place that a request has taken.
@@ -238,7 +241,7 @@ func (p *parent) answer(w waiter, now time.Time) {
 		switch {
 		case m.Ask != codec.AskProbe:
 			if places.Answered(now, w.Peer); m.Move {
-				a.Feeders = places.Name()
+				a.Feeders = places.Name(true)
 			}
 		case !places.Room(w.Peer, m.Self.Places > 0):
 			a.Status = codec.FeedFull
@@ -301,10 +304,17 @@ func (p *parent) askLeader(v *raft.View) {
 		Ask: codec.AskHeads, Log: p.Ledger.LogID(), Index: newest.Index, Time: max(newest.Time, 1), Wait: replica.Millis(leaderWait),
 		State: p.shared.WantsState(), Checkpoint: p.checkpoint.Claim.Index,
 	}
+	if now := p.Sched.Now(); now.Sub(p.sharedAt) >= replica.ShareEvery-tickEvery {
+		p.sharedAt, m.Move = now, true
+		p.shared.with(func(places *replica.Places) { m.Feeders = places.Name(false) })
+	}
 	p.leader = v.Leader
 	p.cancelLeader = p.cfg.Network.Follow(v.Leader, m, leaderPatience, func(a *codec.Feed, err error) {
 		p.Post(func() {
 			if p.leader = ""; err == nil && a.Status == codec.FeedOK { // otherwise the next tick asks again
+				if m.Move {
+					p.shared.with(func(places *replica.Places) { places.Learn(p.Sched.Now(), v.Leader, a.Feeders) })
+				}
 				p.upstream(Upstream{Feed: a, At: p.Sched.Now().Add(-replica.Duration(a.Age))})
 				p.askLeader(p.view())
 			}

@@ -22,6 +22,7 @@ const (
 	spread      = time.Second // of the children's next requests, when their parent has failed
 	compareTime = time.Hour   // between two comparisons of a feeder's heads with a server's
 	excludeTime = time.Hour
+	confirmTime = 3 * time.Second // until a second probe, because a new head may be on its way through the parent
 	orphanTime  = 5 * time.Second // without a server, until a feeder tells its leaves
 )
 
@@ -112,6 +113,7 @@ type probes struct {
 	compareAt time.Time
 	turn      int // of the servers
 	orphan    bool
+	suspect   bool // the last probe has found a much newer head
 }
 
 // NewChild returns the Child of a feeder or of a leaf. It asks nobody before SetPeers.
@@ -359,14 +361,18 @@ func (c *Child) probed(now time.Time, to codec.PeerID, result Result) {
 		}
 	} else {
 		withheld := ahead > c.maxLag/2 && result.Head.After(c.head)
-		if !withheld && !(p.orphan && result.Outcome == Fed) {
+		confirmed := withheld && p.suspect
+		if p.suspect = withheld && !confirmed; p.suspect {
+			p.doubtAt, p.compareAt = now.Add(confirmTime), now.Add(confirmTime)
+		}
+		if !confirmed && (!p.orphan || result.Outcome != Fed) {
 			return
 		}
 		if withheld && !p.orphan && !c.isServer(c.parent) {
 			c.exclude(now, c.parent)
 		}
 	}
-	c.parent, c.attached, c.asking, c.askAt, c.lostAt, p.named, p.orphan = to, false, false, now, now, nil, false
+	c.parent, c.attached, c.asking, c.askAt, c.lostAt, p.named, p.orphan, p.suspect = to, false, false, now, now, nil, false, false
 	if c.excludes(now, c.last) {
 		c.failed[c.last] = true
 	}

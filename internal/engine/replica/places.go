@@ -17,6 +17,8 @@ const (
 
 	// ReportEvery is the interval at which a feeder begins to report its leaves.
 	ReportEvery = 5 * time.Second
+	// ShareEvery is the interval at which a server and the leader name feeders to each other.
+	ShareEvery = time.Second
 
 	maxLeaves   = 10 * codec.MaxPlaces // that a server knows of
 	maxVersions = 8                    // in a summary
@@ -31,7 +33,14 @@ type Places struct {
 	children map[codec.PeerID]*place
 	feeders  map[codec.PeerID]*place // among the children
 	leaves   map[codec.PeerID]*place // of these feeders
+	foreign  map[codec.PeerID]named  // by the server that has named them
 	fullAt   time.Time
+}
+
+// named has feeders with room that follow other servers.
+type named struct {
+	feeders []codec.Contact
+	until   time.Time
 }
 
 // place has the last report of a replica.
@@ -49,6 +58,7 @@ func NewPlaces(self codec.PeerID, limit int, dice *rand.Rand) *Places {
 	return &Places{
 		self: self, limit: limit, dice: dice,
 		children: map[codec.PeerID]*place{}, feeders: map[codec.PeerID]*place{}, leaves: map[codec.PeerID]*place{},
+		foreign: map[codec.PeerID]named{},
 	}
 }
 
@@ -67,7 +77,7 @@ func (p *Places) Room(peer codec.PeerID, feeder bool) bool {
 func (p *Places) Take(now time.Time, peer codec.PeerID, m *codec.Follow) (ok bool, displaced codec.PeerID) {
 	feeder := m.Self.Places > 0
 	if !p.Room(peer, feeder) {
-		if !slices.ContainsFunc(slices.Collect(maps.Values(p.feeders)), (*place).takesLeaves) {
+		if len(p.Name(true)) == 0 {
 			p.fullAt = now
 		}
 		return false, ""
@@ -121,21 +131,32 @@ func (p *Places) Expire(now time.Time) {
 		}
 	}
 	maps.DeleteFunc(p.leaves, func(_ codec.PeerID, x *place) bool { return now.After(x.until) || p.feeders[x.Parent] == nil })
+	maps.DeleteFunc(p.foreign, func(_ codec.PeerID, x named) bool { return now.After(x.until) })
 }
 
-func (x *place) takesLeaves() bool { return x.free > 0 && !x.Stale && len(x.addrs) > 0 }
+// Learn takes the feeders that another server has named. Each feeder follows one server, and leaves of all should find it.
+func (p *Places) Learn(now time.Time, server codec.PeerID, feeders []codec.Contact) {
+	p.foreign[server] = named{feeders, now.Add(3 * ShareEvery)}
+}
 
-// Name returns some current feeders with room, in random order. It expects a leaf to move to the first one.
-func (p *Places) Name() (named []codec.Contact) {
-	open := slices.DeleteFunc(slices.Sorted(maps.Keys(p.feeders)), func(peer codec.PeerID) bool { return !p.feeders[peer].takesLeaves() })
-	p.dice.Shuffle(len(open), func(i, j int) { open[i], open[j] = open[j], open[i] })
-	for _, peer := range open[:min(len(open), codec.MaxFeeders)] {
-		named = append(named, codec.Contact{Peer: peer, Addrs: p.feeders[peer].addrs})
+// Name returns some current feeders with room, in random order: children, and if foreign is set also those of other servers.
+func (p *Places) Name(foreign bool) (list []codec.Contact) {
+	for peer, x := range p.feeders {
+		if x.free > 0 && !x.Stale && len(x.addrs) > 0 {
+			list = append(list, codec.Contact{Peer: peer, Addrs: x.addrs})
+		}
 	}
-	if len(open) > 0 {
-		p.feeders[open[0]].free--
+	for _, server := range slices.Sorted(maps.Keys(p.foreign)) {
+		for _, c := range p.foreign[server].feeders {
+			if foreign && p.feeders[c.Peer] == nil {
+				list = append(list, c)
+			}
+		}
 	}
-	return named
+	slices.SortStableFunc(list, func(a, b codec.Contact) int { return cmp.Compare(a.Peer, b.Peer) })
+	list = slices.CompactFunc(list, func(a, b codec.Contact) bool { return a.Peer == b.Peer })
+	p.dice.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	return list[:min(len(list), codec.MaxFeeders)]
 }
 
 // each calls f for each child, and for each leaf that is no child.
