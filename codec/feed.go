@@ -22,6 +22,9 @@ const (
 	MaxProgram     = 64     // bytes of Replica.Program
 )
 
+// maxFeedEncoding limits Feed.Entries. An entry takes at most 15 bytes besides its data.
+const maxFeedEncoding = MaxEntryData + 15*MaxFeedEntries
+
 // Claim is what voters sign for replicas: the log up to an index, a head, or the state at an index, a checkpoint.
 type Claim struct {
 	Log    LogID  `cbor:"1,keyasint"`
@@ -252,13 +255,17 @@ func (m *Feed) check() error {
 	if m.Status < FeedOK || m.Status > FeedUnavailable {
 		return fmt.Errorf("unknown status %d", m.Status)
 	}
+	if config, list, rest := len(m.Config.Members) > 0, len(m.Replicas) > 0, len(m.Entries)+len(m.Servers)+len(m.Feeders) > 0; config && list || (config || list) && rest {
+		return errors.New("answers to several questions")
+	}
 	if m.Invitation.Invitation != "" || len(m.Invitation.Signature) > 0 {
 		if err := m.Invitation.check(); err != nil {
 			return err
 		}
 	}
 	return errors.Join(checkText("reason", m.Reason, maxReason), m.Head.check(), m.Checkpoint.check(), checkIndex(m.Mark), m.Config.check(),
-		checkContacts(m.Servers, MaxServers), checkContacts(m.Feeders, MaxFeeders), checkReplicas(m.Replicas))
+		checkContacts(m.Servers, MaxServers), checkContacts(m.Feeders, MaxFeeders), checkReplicas(m.Replicas),
+		checkCount("bytes of entries", len(m.Entries), maxFeedEncoding))
 }
 
 // AppendEntries appends the term, the kind and the data of each entry to dst, as a CBOR sequence.

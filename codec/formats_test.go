@@ -79,7 +79,7 @@ func TestFormatsPageKeys(t *testing.T) {
 
 // eachField visits the fields of all maps.
 func eachField(visit func(name, key string, optional bool, typ reflect.Type)) {
-	values := []any{&GroupTag{}, &Configuration{}, &Member{}, &ConfigContext{}, &Grant{}}
+	values := []any{&GroupTag{}, &Configuration{}, &Member{}, &ConfigContext{}, &Grant{}, &Claim{}, &Signed{}, &Contact{}, &Replica{}}
 	for typ := range frameTypes {
 		values = append(values, newMessage(typ))
 	}
@@ -95,7 +95,7 @@ func eachField(visit func(name, key string, optional bool, typ reflect.Type)) {
 
 // messagesHash is a hash of all messages of LatestVersion: of their fields, and of
 // the limits of their frames.
-const messagesHash = "7e29dd195df54437076aac7e67c60c471a1f880d2f7af7b74f28b9c725993f75"
+const messagesHash = "119cd7cb3f723e04c60011d14ba2ee2351fd7c4b188c9c9ee389c2a772c44a54"
 
 // A message must not change under one version: nodes of the commit before this one
 // would refuse it.

@@ -128,7 +128,7 @@ var frameTypes = map[FrameType]struct {
 
 	TypePunch: {"Punch", 8 << 10},
 
-	TypeFollow: {"Follow", 256 << 10},
+	TypeFollow: {"Follow", 384 << 10},
 	TypeFeed:   {"Feed", 2 << 20},
 	TypeSign:   {"Sign", 1 << 10},
 	TypeEnroll: {"Enroll", 1 << 10},

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 // Every decoder has a fuzz target. The properties: no panic; an error is of the
@@ -74,6 +76,9 @@ func FuzzPresent(f *testing.F)             { fuzzMessage(f, TypePresent) }
 func FuzzKeys(f *testing.F)                { fuzzMessage(f, TypeKeys) }
 func FuzzReturn(f *testing.F)              { fuzzMessage(f, TypeReturn) }
 func FuzzAnswer(f *testing.F)              { fuzzMessage(f, TypeAnswer) }
+func FuzzFollow(f *testing.F)              { fuzzMessage(f, TypeFollow) }
+func FuzzFeed(f *testing.F)                { fuzzMessage(f, TypeFeed) }
+func FuzzSign(f *testing.F)                { fuzzMessage(f, TypeSign) }
 func FuzzAnnouncement(f *testing.F)        { fuzzMessage(f, TypeAnnouncement) }
 
 // FuzzBlocks holds the two decoders of Blocks against each other.
@@ -193,4 +198,18 @@ func spread(b []byte) []Hash {
 		out[i] = hashOf(b[i])
 	}
 	return out
+}
+
+func FuzzEntries(f *testing.F) {
+	f.Add(AppendEntries(nil, []Entry{{Term: 1}, {Term: 300, Kind: KindConfig, Data: []byte("change")}}))
+	f.Add(bytes.Repeat([]byte{1, 0, cborBytes}, MaxFeedEntries+1))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		entries, err := DecodeEntries(data, 5)
+		if err != nil {
+			require.ErrorIs(t, err, ErrMessage)
+			return
+		}
+		require.LessOrEqual(t, len(entries), MaxFeedEntries)
+		require.True(t, bytes.Equal(data, AppendEntries(nil, entries)))
+	})
 }

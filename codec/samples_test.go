@@ -28,6 +28,10 @@ const (
 	bob   = PeerID("12D3KooWBob")
 )
 
+func sampleClaim() Claim {
+	return Claim{Log: hashOf(0x44), Index: 19, Root: hashOf(5), Open: hashOf(6), Time: 1_800_000_000e9, Leader: alice}
+}
+
 func sampleConfig() Configuration {
 	return Configuration{Index: 17, Target: 3, Log: hashOf(0x44), Members: []Member{
 		{RaftID: 0x0102030405060708, Peer: alice, Role: RoleVoter, Addrs: []string{"/ip4/192.0.2.1/tcp/4001", "/ip4/192.0.2.1/udp/4001/quic-v1"}},
@@ -79,6 +83,22 @@ func bondSamples() []sample {
 		{"Statement", &Statement{Process: []byte("twelve bytes"), Place: "/ip4/192.0.2.8/tcp/4001", Signature: make([]byte, signatureBytes)}},
 		{"Punch", &Punch{Addrs: []string{"/ip4/192.0.2.7/udp/4001/quic-v1"}, Obstacle: ObstaclePortsChange}},
 		{"Punch that asks for the handshake", &Punch{Dial: true}},
+		{"Follow", &Follow{
+			Ask: AskEntries, Log: hashOf(0x44), Index: 17, Wait: 30_000, Servers: 7, Self: Replica{Applied: 17, Lag: 80, Program: "v0.3.0", Keys: []byte{1, 2, 3, 4}},
+		}},
+		{"Follow of a feeder", &Follow{
+			Ask: AskEntries, Log: hashOf(0x44), Index: 17, Wait: 1000, Time: 5, State: true, Self: Replica{Places: 500},
+			Addrs: []string{"/ip4/192.0.2.9/tcp/4001"}, Free: 499, Leaves: []Replica{{Peer: bob, Stale: true}},
+		}},
+		{"Feed", &Feed{
+			Status: FeedOK, Age: 40, Entries: AppendEntries(nil, []Entry{{Term: 2}, {Term: 2, Kind: KindCommand, Data: []byte("put")}}),
+			Head:    Signed{Claim: sampleClaim(), Signatures: []Signature{{Peer: alice, Bytes: make([]byte, signatureSize)}}},
+			Servers: []Contact{{Peer: alice, Services: []string{"function/report"}}}, ServersSum: 7,
+		}},
+		{"Feed with a configuration", &Feed{Status: FeedOK, Config: sampleConfig(), Invitation: Present{Invitation: "servers", Signature: make([]byte, signatureSize)}}},
+		{"Sign", &Sign{Claim: sampleClaim(), Mark: 25}},
+		{"Answer with a signature", &Answer{Status: CallOK, Signature: make([]byte, signatureSize)}},
+		{"Enroll", &Enroll{}},
 	}
 }
 
@@ -201,7 +221,26 @@ func largest() map[FrameType]Message {
 		before = append(before, Recovery{Log: hash, Index: index - MaxBefore + Index(i)})
 	}
 	root := SizedRoot{Blocks: number, Root: hash}
+	claim := Claim{Log: hash, Index: index, Blocks: number, Root: hash, Open: hash, Time: math.MaxInt64, Leader: peer}
+	signed := Signed{Claim: claim, Signatures: repeat(MaxVoters+1, Signature{Peer: peer, Bytes: make([]byte, signatureSize)})}
+	contact := Contact{
+		Peer: peer, Addrs: addrs, Tags: repeat(MaxTags, strings.Repeat("t", MaxTagBytes)), Services: repeat(MaxServices, strings.Repeat("s", MaxServiceBytes)),
+	}
+	replica := Replica{
+		Peer: peer, Parent: peer, Applied: index, Lag: math.MaxUint32, Stale: true, Program: strings.Repeat("v", MaxProgram),
+		Keys: make([]byte, MaxKeys*KeyNameBytes), Places: MaxPlaces,
+	}
 	all := []Message{
+		&Follow{
+			Ask: AskEntries, Log: hash, Index: index, Wait: MaxWait, Time: math.MaxInt64, State: true, Checkpoint: index, Servers: word, Move: true, Self: replica,
+			Addrs: addrs, Free: MaxPlaces, Leaves: repeat(MaxReplicas, replica), After: peer, Feeders: repeat(MaxFeeders, contact),
+		},
+		&Feed{
+			Status: FeedOK, Reason: reason, Head: signed, Age: math.MaxUint32, Entries: make([]byte, maxFeedEncoding), Mark: index, Checkpoint: signed,
+			Servers: repeat(MaxServers, contact), ServersSum: word, Feeders: repeat(MaxFeeders, contact), Orphan: true,
+		},
+		&Sign{Claim: claim, Mark: index},
+		&Enroll{},
 		&Hello{Group: hash, Nonce: hash},
 		&Proof{MAC: hash, Log: hash, Machine: machine, Version: word, Before: before},
 		&Accept{MAC: hash, Log: hash, Machine: machine, Version: word},

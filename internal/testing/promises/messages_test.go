@@ -16,16 +16,19 @@ import (
 // Progress has a clock only for peers of codec.ClockVersion. In TestLibrary, the releases would refuse it otherwise.
 // A Fetch allows outlines only at peers of codec.LinkVersion, and only they get digests: see TestDigestsGoOnlyWhereTheyHelp.
 var (
-	newerSamples = map[string][]string{first: {"Fetch outlines", "Answer with keys", "Answer of a restricted group"}, second: {"Fetch outlines"}}
-	newerFields  = map[string]*regexp.Regexp{
+	newerSamples = map[string][]string{
+		first:  {"Fetch outlines", "Answer with keys", "Answer of a restricted group", "Answer with a signature"},
+		second: {"Fetch outlines", "Answer with a signature"},
+	}
+	newerFields = map[string]*regexp.Regexp{
 		first: regexp.MustCompile(`^Answer\.(Keys|Config\.Restricted|Config\.Members\.Grant)[ .]|^(Keys|Present|Restrict|Return|Revoke|SetRight)\.|` +
 			`^Extend\.Reopen |^Fetch\.Outlines |^Leaves\.Digests |^Progress\.Clock |` + leaderFields),
 		second: regexp.MustCompile(`^Extend\.Reopen |^Fetch\.Outlines |^Leaves\.Digests |^Progress\.Clock |` + leaderFields),
 	}
 )
 
-// leaderFields order proposals, place the lead and spare links. Only peers of codec.LinkVersion get them.
-const leaderFields = `^Propose\.(Number|After) |^Progress\.(Priority|Majority|Stance|Successor|Rests) |^Compressed\.`
+// leaderFields order proposals, place the lead and spare links. Only peers of codec.LinkVersion get them. A signature only answers Sign.
+const leaderFields = `^Propose\.(Number|After) |^Progress\.(Priority|Majority|Stance|Successor|Rests) |^Compressed\.|^Answer\.Signature `
 
 // TestMessages: each version decodes what the other encodes. Nodes refuse messages with unknown
 // fields, so a new fact needs a new message, which only nodes of a new protocol version get.
