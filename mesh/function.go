@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/value"
 	"github.com/logmesh/logmesh/status"
 )
@@ -26,6 +28,10 @@ type Function[A, R any] struct {
 	// refuses further calls, and Call tries another node. One caller's node can have 256 of
 	// them.
 	MaxCalls int
+
+	// Right is the least right of a caller in a restricted group. Zero means RightWrite. Serve checks it at each call, so only
+	// the value of the serving node counts.
+	Right codec.Right
 }
 
 func (f Function[A, R]) service() string { return service("function/", f.Name) }
@@ -63,7 +69,7 @@ func (f Function[A, R]) ServeSeq(ctx context.Context, h Host, handler func(ctx c
 
 // serve serves the function. single says that the handler sends one result, at its end.
 func (f Function[A, R]) serve(ctx context.Context, h Host, single bool, handler func(context.Context, A, func(R) error) error) error {
-	return serve(ctx, h, f.service(), orDefault(f.MaxCalls, 100), func(ctx context.Context, argument []byte, send func([]byte, bool) error) error {
+	return serve(ctx, h, f.service(), orDefault(f.MaxCalls, 100), cmp.Or(f.Right, codec.RightWrite), func(ctx context.Context, argument []byte, send func([]byte, bool) error) error {
 		a, err := decode[A](value.Decode, argument)
 		if err != nil {
 			return typeError{fmt.Errorf("the argument has another type: %w", err)}
@@ -80,7 +86,7 @@ func (f Function[A, R]) serve(ctx context.Context, h Host, single bool, handler 
 
 type callerKey struct{}
 
-// Caller returns the peer that made the call, as it was when it connected. ctx is the
+// Caller returns the peer that made the call, as it was when it connected, but with its present right. ctx is the
 // handler's context.
 func Caller(ctx context.Context) Peer {
 	p, _ := ctx.Value(callerKey{}).(Peer)
@@ -91,7 +97,7 @@ func Caller(ctx context.Context) Peer {
 // nearest nodes at random. If a node refuses, because it is busy, does not admit the
 // caller, or expects another type of argument, Call tries the next. If all refuse, or no
 // node serves the function, Call tries again until ctx ends. If all expect another type, it
-// fails at once.
+// fails at once. If this node lacks the right for all, it fails at once with ErrDenied.
 //
 // Call returns one of three errors. A *machine.RejectedError comes from the handler. An
 // error that matches ctx.Err() means that ctx ended; its text states what Call was
@@ -161,8 +167,8 @@ func call(ctx context.Context, h Host, service string, argument []byte, yield fu
 		if changed == nil {
 			return errClosed
 		}
-		mistyped := 0
-		for _, p := range shuffleNearest(withoutSilent(peers)) {
+		mistyped, denied, candidates := 0, 0, shuffleNearest(withoutSilent(peers))
+		for _, p := range candidates {
 			if ctx.Err() != nil {
 				break
 			}
@@ -183,7 +189,9 @@ func call(ctx context.Context, h Host, service string, argument []byte, yield fu
 				return err
 			}
 			if errors.Is(err, ErrDenied) {
-				return fmt.Errorf("mesh: call %s: %w", name, err)
+				if denied++; denied == len(candidates) {
+					return fmt.Errorf("mesh: call %s: %w", name, err)
+				}
 			}
 			reason = fmt.Errorf("peer %s: %w", p.ID, err)
 			if outcome == endMistyped {
@@ -307,6 +315,9 @@ func (c *session) call(ctx context.Context, t target, argument []byte, yield fun
 			case endDone:
 				return endDone, nil
 			case endRefused, endBusy, endMistyped:
+				if c.lacksRight(err.Error()) {
+					return f.n, fmt.Errorf("%w: %s", ErrDenied, err.Error())
+				}
 				return f.n, errors.New(err.Error())
 			}
 			return endFailed, err
@@ -314,6 +325,18 @@ func (c *session) call(ctx context.Context, t target, argument []byte, yield fun
 			return endLost, errFrame
 		}
 	}
+}
+
+// lacksRight reports whether a reason asks for a right that this node does not have. If it has that right, the server
+// has not heard of it yet, and the call is tried again.
+func (c *session) lacksRight(reason string) bool {
+	name, ok := strings.CutPrefix(reason, needsRight)
+	var needed codec.Right
+	if !ok || needed.UnmarshalText([]byte(name)) != nil {
+		return false
+	}
+	own, _ := callerRight(c.ReadWriteCloser)
+	return own < needed
 }
 
 // shuffleNearest shuffles the peers that are about as near as the nearest, and those whose distance

@@ -72,6 +72,9 @@ type Host interface {
 	//
 	// The connection may have a method Superseded() <-chan struct{}. The Host closes that channel
 	// when Dial would take a better path to the peer, and keeps the connection open.
+	//
+	// In a group, both ends have a method CallerRight() codec.Right. It returns the present right of the dialing node.
+	// Without that method, Function.Right has no effect.
 	Dial(ctx context.Context, peer codec.PeerID, service string) (io.ReadWriteCloser, error)
 
 	// Lookup returns the peers that announce service, the nearest first. The node itself
@@ -98,6 +101,8 @@ type Peer struct {
 	// Right is what the peer may do in a group. In a group that is not restricted, each member may do everything. It is
 	// 0 outside of groups.
 	Right codec.Right
+	// Invitation is the name of the invitation by which the peer came into a restricted group, or empty.
+	Invitation string
 	// Silent reports that the peer has not answered for more than a second. Its process may be
 	// suspended, cut off or slow.
 	Silent bool
@@ -109,6 +114,14 @@ var ErrRefused = errors.New("the peer refuses the connection")
 
 // ErrDenied is wrapped by an error of Produce, Serve or Call if this node lacks the right for it in a restricted group.
 var ErrDenied = errors.New("this node may not do that")
+
+// callerRight returns the present right of the node that has dialled a connection. ok is false if the Host has no rights.
+func callerRight(c io.ReadWriteCloser) (right codec.Right, ok bool) {
+	if c, ok := c.(interface{ CallerRight() codec.Right }); ok {
+		return c.CallerRight(), true
+	}
+	return 0, false
+}
 
 // maxName is the greatest length of a name in bytes.
 const maxName = 100

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/value"
 	"github.com/logmesh/logmesh/status"
 )
@@ -23,6 +24,10 @@ const serverIdle = 4 * idleTime
 
 // resultTime is how long a caller may take for one result.
 const resultTime = time.Minute
+
+// needsRight begins the reason for a caller that lacks a right. The name of the right follows. Callers of other versions
+// depend on these words.
+const needsRight = "the function needs the right "
 
 // A handler runs a function. send sends a result. The last result can wait for the end of the
 // call, so that both need one packet.
@@ -37,6 +42,7 @@ type server struct {
 	shared  *Shared
 	ctx     context.Context // of all calls; never ends
 	room    int
+	right   codec.Right // that a caller needs
 	handle  handler
 	calls   sync.WaitGroup
 
@@ -46,9 +52,9 @@ type server struct {
 	idle    map[io.ReadWriteCloser]bool // connections without a call
 }
 
-func serve(ctx context.Context, h Host, service string, room int, handle handler) error {
+func serve(ctx context.Context, h Host, service string, room int, right codec.Right, handle handler) error {
 	s := &server{
-		service: service, shared: h.Shared(), ctx: context.WithoutCancel(ctx), room: room, handle: handle,
+		service: service, shared: h.Shared(), ctx: context.WithoutCancel(ctx), room: room, right: right, handle: handle,
 		idle: map[io.ReadWriteCloser]bool{},
 	}
 	l, err := h.Listen(service, s.accept)
@@ -76,7 +82,6 @@ func serve(ctx context.Context, h Host, service string, room int, handle handler
 
 // accept serves the calls on one connection, one after the other.
 func (s *server) accept(p Peer, c io.ReadWriteCloser) {
-	ctx := context.WithValue(s.ctx, callerKey{}, p)
 	timeout := time.AfterFunc(handshakeTime, func() { _ = c.Close() })
 	defer timeout.Stop()
 	defer s.forget(c)
@@ -84,7 +89,9 @@ func (s *server) accept(p Peer, c io.ReadWriteCloser) {
 	_, err := r.Peek(1)
 	for err == nil { // a call has begun to arrive
 		timeout.Reset(handshakeTime)
-		busy, closed := s.begin(c)
+		right, checked := callerRight(c)
+		denied := checked && right < s.right
+		busy, closed := s.begin(c, denied)
 		if closed {
 			refuse(c, "the node serves it no more")
 			return
@@ -106,14 +113,21 @@ func (s *server) accept(p Peer, c io.ReadWriteCloser) {
 			return
 		}
 		if busy {
-			end(c, endBusy, fmt.Errorf("the node runs %d calls", s.room))
+			reason := fmt.Errorf("the node runs %d calls", s.room)
+			if denied {
+				reason = errors.New(needsRight + s.right.String())
+			}
+			end(c, endBusy, reason)
 			s.shared.count(s.service, func(c *status.MeshCounts) { c.Refused++ })
 			timeout.Reset(serverIdle)
 			_, err = r.Peek(1)
 			continue
 		}
 		timeout.Stop()
-		call, cancel := context.WithCancel(ctx)
+		if p.Right != 0 && checked {
+			p.Right = right
+		}
+		call, cancel := context.WithCancel(context.WithValue(s.ctx, callerKey{}, p))
 		var over atomic.Bool // its place is free, and only its end is left to write
 		ended := make(chan struct{})
 		go func() {
@@ -132,15 +146,15 @@ func (s *server) accept(p Peer, c io.ReadWriteCloser) {
 	}
 }
 
-// begin takes a place for a call, unless the server is busy or closed.
-func (s *server) begin(c io.ReadWriteCloser) (busy, closed bool) {
+// begin takes a place for a call, unless the server is busy or closed. It is busy for a denied caller.
+func (s *server) begin(c io.ReadWriteCloser, denied bool) (busy, closed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.idle, c)
 	if s.closed {
 		return false, true
 	}
-	if s.running >= s.room {
+	if denied || s.running >= s.room {
 		return true, false
 	}
 	s.running++

@@ -125,20 +125,9 @@ func (g *Group) askBond(s network.Stream, p peer.ID, key *derivedKey) error {
 	if err := second(); err != nil {
 		return err
 	}
-	answer, err := h.next(&codec.Accept{}, &codec.Refuse{})
+	theirs, err := h.accepted(ours)
 	if err != nil {
 		return err
-	}
-	if refuse, ok := answer.(*codec.Refuse); ok {
-		return refusedBy(refuse, ours)
-	}
-	accept := answer.(*codec.Accept)
-	theirs := codec.Proof{MAC: accept.MAC, Log: accept.Log, Machine: accept.Machine, Version: accept.Version}
-	if !h.proved(key.proof, sideListener, theirs) {
-		return ErrWrongKey
-	}
-	if differs := differ(ours, theirs); differs != nil {
-		return differs
 	}
 	if first := g.duplicate(p, s.Conn(), hello.Nonce); first != nil {
 		return g.refuseDuplicate(p, s.Conn(), first)
@@ -147,6 +136,26 @@ func (g *Group) askBond(s network.Stream, p peer.ID, key *derivedKey) error {
 		return ErrNotBonded
 	}
 	return nil
+}
+
+// accepted reads the listener's answer to our proof, and returns its claims.
+func (h *handshake) accepted(ours codec.Proof) (theirs codec.Proof, err error) {
+	answer, err := h.next(&codec.Accept{}, &codec.Refuse{})
+	if err != nil {
+		return theirs, err
+	}
+	if refuse, ok := answer.(*codec.Refuse); ok {
+		return theirs, refusedBy(refuse, ours)
+	}
+	accept := answer.(*codec.Accept)
+	theirs = codec.Proof{MAC: accept.MAC, Log: accept.Log, Machine: accept.Machine, Version: accept.Version}
+	if !h.proved(h.key().proof, sideListener, theirs) {
+		return theirs, ErrWrongKey
+	}
+	if differs := differ(ours, theirs); differs != nil {
+		return theirs, differs
+	}
+	return theirs, nil
 }
 
 // refusedBy turns a Refuse into our error. It uses our own value, not the one in the
@@ -197,6 +206,11 @@ func (n *Net) serveBond(s network.Stream) network.StreamErrorCode {
 		return codeBusy
 	}
 	defer gate.leave(p)
+	return n.serveHello(s, func(g *Group, hello codec.Hello) (network.StreamErrorCode, error) { return g.answerBond(s, p, hello) })
+}
+
+// serveHello reads the first frame of a bond, and lets answer go on in the group that it names.
+func (n *Net) serveHello(s network.Stream, answer func(*Group, codec.Hello) (network.StreamErrorCode, error)) network.StreamErrorCode {
 	_ = s.SetDeadline(time.Now().Add(n.wait.bond))
 	var hello codec.Hello
 	if err := receive(s, &hello); err != nil {
@@ -208,9 +222,9 @@ func (n *Net) serveBond(s network.Stream) network.StreamErrorCode {
 	}
 	defer g.wg.Done()
 	defer context.AfterFunc(g.ctx, func() { _ = s.ResetWithError(codeClosed) })()
-	code, err := g.answerBond(s, p, hello)
+	code, err := answer(g, hello)
 	if err != nil {
-		n.log.Debug("bond refused", "group", g.cfg.Name, "peer", p, "err", err)
+		n.log.Debug("bond refused", "group", g.cfg.Name, "peer", s.Conn().RemotePeer(), "err", err)
 	}
 	return code
 }

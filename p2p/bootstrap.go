@@ -173,6 +173,9 @@ func (g *Group) Configured() (out []ConfiguredPeer) {
 	b.mu.Lock()
 	list := slices.Clone(b.list)
 	b.mu.Unlock()
+	if g.net.replica {
+		return g.parents.configured(list)
+	}
 	for _, a := range list {
 		if g.net.passes.last(a.id) != nil || g.net.passes.isRelay(a.id) {
 			continue

@@ -28,7 +28,7 @@ const (
 // since has the version of the protocol that brought a question, if it is not the first one.
 var since = map[codec.FrameType]uint64{
 	codec.TypeReturn: 4, codec.TypeRestrict: codec.RestrictedVersion, codec.TypeSetRight: codec.RestrictedVersion, codec.TypeRevoke: codec.RestrictedVersion,
-	codec.TypePresent: codec.RestrictedVersion, codec.TypeKeys: codec.RestrictedVersion,
+	codec.TypePresent: codec.RestrictedVersion, codec.TypeKeys: codec.RestrictedVersion, codec.TypeSign: codec.ReplicaVersion, codec.TypeEnroll: codec.ReplicaVersion,
 }
 
 var errOlderPeer = errors.New("the peer runs an older version of the program")
@@ -47,6 +47,9 @@ func (g *Group) Call(ctx context.Context, to codec.PeerID, m codec.Message) (cod
 		defer cancel()
 	}
 	answer, err := g.call(ctx, p, m)
+	if _, once := m.(*codec.Propose); g.net.replica && !once && remoteCode(err) == codeNotBonded {
+		answer, err = g.call(ctx, p, m) // no keeper has noticed the end of the bond
+	}
 	if err != nil {
 		if ctx.Err() != nil {
 			err = ctx.Err()
@@ -116,7 +119,7 @@ func (g *Group) ask(ctx context.Context, b *bond, m codec.Message) (*stream, err
 // Alive reports whether a peer is bonded and not silent.
 func (g *Group) Alive(name codec.PeerID) bool {
 	p, err := decodePeer(name)
-	return err == nil && g.Version(name) != 0 && !g.net.liveness.silent(p)
+	return err == nil && g.anyBond(p) != nil && !g.net.liveness.silent(p)
 }
 
 // serveCall reads one question and writes what the Handler answers.
@@ -125,9 +128,14 @@ func serveCall(s *stream, _ codec.RaftOpen) network.StreamErrorCode {
 	gate, from, questions := g.strangers, io.Reader(s), []codec.Message{
 		&codec.Join{}, &codec.Leave{}, &codec.Propose{}, &codec.ReadIndex{}, &codec.Members{}, &codec.Remove{}, &codec.Promote{}, &codec.Transfer{},
 		&codec.Retarget{}, &codec.Return{}, &codec.Restrict{}, &codec.SetRight{}, &codec.Revoke{}, &codec.Present{}, &codec.Keys{},
+		&codec.Sign{}, &codec.Enroll{},
 	}
-	if g.linked(s.bond.peer, (*link).entitled) {
-		gate, from, questions = g.calls, &frameReader{stream: s}, append(questions, &codec.Compressed{})
+	wide, entitled := g.calls, g.linked(s.bond.peer, (*link).entitled)
+	if s.bond.replica {
+		gate, wide, entitled = g.children.guestCalls, g.children.calls, g.children.entitled(s.bond)
+	}
+	if entitled {
+		gate, from, questions = wide, &frameReader{stream: s}, append(questions, &codec.Compressed{})
 	}
 	if !gate.enter(s.bond.peer) {
 		return codeBusy
@@ -147,8 +155,13 @@ func serveCall(s *stream, _ codec.RaftOpen) network.StreamErrorCode {
 	var answer codec.Answer
 	if _, ok := question.(*codec.Keys); ok {
 		answer = codec.Answer{Status: codec.CallOK, Keys: g.Keys()}
+	} else if s.bond.replica && !mayAsk(question) {
+		answer = codec.Answer{Status: codec.CallRefused, Reason: fmt.Sprintf("a replica may not send %v", codec.TypeOf(question))}
 	} else {
 		answer = g.cfg.Handler.Called(ctx, s.bond.name, question)
+	}
+	if s.bond.replica {
+		g.children.entitled(s.bond) // it may have been admitted
 	}
 	answer.Reason = codec.Printable(answer.Reason)
 	if err := s.send(&answer); err != nil {
@@ -181,6 +194,10 @@ func (g *Group) OpenSync(ctx context.Context, to codec.PeerID) (Stream, error) {
 // replaces its first one.
 func serveSync(s *stream, _ codec.RaftOpen) network.StreamErrorCode {
 	defer s.group.replaceStream(s)()
+	if b := s.bond; b.replica {
+		right, _ := s.group.rightOf(b.name)
+		defer s.group.children.guard(b, s, right)()
+	}
 	s.group.cfg.Handler.ServeSync(s.bond.name, s)
 	return 0
 }
@@ -192,6 +209,9 @@ func (g *Group) Reply(ctx context.Context, to codec.PeerID, m codec.Availability
 	p, err := decodePeer(to)
 	if err != nil {
 		return err
+	}
+	if g.net.replica || g.children.bond(p) != nil {
+		return errDistant
 	}
 	g.mu.Lock()
 	offers := g.offersLocked(g.link(p))

@@ -97,13 +97,16 @@ func refusedField(err error) string {
 // Counts returns the current counts.
 func (n *Net) Counts() Counts {
 	c := Counts{
-		Blocked: n.blocked.snapshot(), Gossip: n.gossip.tracer.counts(),
-		Bonds: n.bonds.made.Load(), Unbonds: n.bonds.ended.Load(), Refused: n.bonds.refused.snapshot(),
+		Blocked: n.blocked.snapshot(),
+		Bonds:   n.bonds.made.Load(), Unbonds: n.bonds.ended.Load(), Refused: n.bonds.refused.snapshot(),
+	}
+	if n.gossip != nil {
+		c.Gossip = n.gossip.tracer.counts()
 	}
 	c.Relay = RelayCounts{
 		Bytes: n.relay.bytes.Load(), Circuits: int(n.relay.circuits.Load()), Reservations: len(n.relays.held()), Punches: n.puncher.outcomes.snapshot(),
 	}
-	for _, p := range n.host.Network().Peers() {
+	for _, p := range n.peers() {
 		if conns := n.host.Network().ConnsToPeer(p); len(conns) > 0 && !slices.ContainsFunc(conns, directConn) {
 			c.Relay.Peers++
 		}
@@ -111,13 +114,18 @@ func (n *Net) Counts() Counts {
 	n.traffic.mu.Lock()
 	c.In, c.Out = n.traffic.in, n.traffic.out
 	n.traffic.mu.Unlock()
-	_ = n.host.Network().ResourceManager().ViewSystem(func(s network.ResourceScope) error { // it returns what the function does
-		st := s.Stat()
-		c.Conns = map[string]int{"inbound": st.NumConnsInbound, "outbound": st.NumConnsOutbound}
-		c.Stream = map[string]int{"inbound": st.NumStreamsInbound, "outbound": st.NumStreamsOutbound}
-		c.Memory = st.Memory
-		return nil
-	})
+	c.Conns, c.Stream = map[string]int{}, map[string]int{}
+	for _, manager := range []network.ResourceManager{n.base.resources, n.base.resources.ofReplicas} {
+		_ = manager.ViewSystem(func(s network.ResourceScope) error { // it returns what the function does
+			st := s.Stat()
+			c.Conns["inbound"] += st.NumConnsInbound
+			c.Conns["outbound"] += st.NumConnsOutbound
+			c.Stream["inbound"] += st.NumStreamsInbound
+			c.Stream["outbound"] += st.NumStreamsOutbound
+			c.Memory += st.Memory
+			return nil
+		})
+	}
 	return c
 }
 

@@ -96,9 +96,9 @@ func (d *directory) connected(p peer.ID) (lost bool) {
 	return lost
 }
 
-func (d *directory) disconnected(p peer.ID, left int) {
-	if left >= connsHigh/2 {
-		return // the connection manager may have ended it
+func (d *directory) disconnected(p peer.ID, left func() int) {
+	if e, _ := d.find(p); e == nil || left() >= connsHigh/2 { // the connection manager may have ended it
+		return
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -241,7 +241,7 @@ func (n *Net) needsConnections() bool {
 	if slices.ContainsFunc(n.openGroups(), func(g *Group) bool { return g.cfg.Role() == 0 && time.Since(g.since) < joinTime }) {
 		return false
 	}
-	return len(n.host.Network().Peers()) < few
+	return len(n.peers()) < few
 }
 
 // connectPeers connects to the bootstrap peers while no group does, to peers whose connection has

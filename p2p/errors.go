@@ -66,7 +66,11 @@ const (
 	codeClosed    network.StreamErrorCode = 0x6c07
 	codeLog       network.StreamErrorCode = 0x6c08 // the log ids differ
 	codeNoRight   network.StreamErrorCode = 0x6c09
+	codeNoFeed    network.StreamErrorCode = 0x6c0a
+	codeIdle      network.StreamErrorCode = 0x6c0b // a feed stream carries no request
 )
+
+var errNoFeed = errors.New("the peer feeds no replicas")
 
 var codeErrors = map[network.StreamErrorCode]error{
 	codeWrongKey:  ErrWrongKey,
@@ -76,6 +80,7 @@ var codeErrors = map[network.StreamErrorCode]error{
 	codeClosed:    ErrNoGroup,
 	codeLog:       errors.New("the log ids differ"),
 	codeNoRight:   errors.New("the group gives this node no right for it"),
+	codeNoFeed:    errNoFeed,
 }
 
 // remoteCode returns the code with which the other side reset the stream or its

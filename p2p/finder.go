@@ -60,9 +60,9 @@ func (f *finder) start() {
 	f.g.wg.Go(f.searchLoop)
 }
 
-// newFinder returns nil if the group has no DHT.
+// newFinder returns nil if the group has no DHT, or the node is a replica.
 func newFinder(g *Group) *finder {
-	if g.cfg.DHT == nil {
+	if g.cfg.DHT == nil || g.net.replica {
 		return nil
 	}
 	return &finder{g: g, dht: g.cfg.DHT, again: make(chan struct{}, 1)}

@@ -130,6 +130,9 @@ func (g *Group) ensure(ctx context.Context, p peer.ID) (*bond, error) {
 	if p == g.net.id {
 		return nil, errors.New("this is our own peer id")
 	}
+	if g.net.replica {
+		return g.parents.ensure(ctx, p)
+	}
 	g.mu.Lock()
 	if g.closed {
 		g.mu.Unlock()

@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -53,7 +54,7 @@ type link struct {
 }
 
 // bond is the proof that a peer knows the group key. It is immutable except for
-// slowAt, and for log, which Group.mu guards.
+// its atomic fields, and for log, which Group.mu guards.
 type bond struct {
 	peer     peer.ID
 	name     codec.PeerID
@@ -64,9 +65,25 @@ type bond struct {
 	ctx      context.Context // ends with the bond
 	cancel   context.CancelFunc
 
+	// A replica's bond belongs to children or parents, and to no link.
+	replica bool
+	key     codec.Hash // id of its group key
+	child   *child     // nil on the side of the replica
+
 	proposals proposalQueue
 
-	slowAt atomic.Pointer[time.Time] // of the last write that showed a slow link
+	slowAt   atomic.Pointer[time.Time] // of the last write that showed a slow link
+	idleFeed atomic.Pointer[stream]    // for the next Follow
+}
+
+// ready waits until the handler has got the bond. It reports false if the bond ends first.
+func (b *bond) ready() bool {
+	select {
+	case <-b.notified:
+		return true
+	case <-b.ctx.Done():
+		return false
+	}
 }
 
 // attempt is one attempt to bond as dialer. All callers that need the bond wait
@@ -151,6 +168,7 @@ func (g *Group) heardCount() int {
 func (g *Group) establish(p peer.ID, nonce codec.Hash, proof codec.Proof, key codec.Hash) bool {
 	theirs, log := incarnation(nonce[:16]), proof.Log
 	right, _ := g.rightOf(encodePeer(p))
+	g.children.end(p, nil) // it has been a replica
 	g.mu.Lock()
 	if g.closed || !g.accepts(key) { // SetKeys may have replaced it meanwhile
 		g.mu.Unlock()
@@ -233,8 +251,13 @@ func (g *Group) guide(now time.Time) {
 	}
 }
 
-// unbond ends the bond with p, if it is b or b is nil.
+// unbond ends the bond b. If b is nil, it ends the bond of the link to p.
 func (g *Group) unbond(p peer.ID, b *bond) {
+	if b != nil && b.replica {
+		g.children.end(p, b)
+		g.parents.end(p, b)
+		return
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if l := g.links[p]; l != nil && l.bond != nil && (b == nil || l.bond == b) {
@@ -264,6 +287,11 @@ func (g *Group) bond(p peer.ID) *bond {
 		return l.bond
 	}
 	return nil
+}
+
+// anyBond is bond, and finds the bonds of replicas too.
+func (g *Group) anyBond(p peer.ID) *bond {
+	return cmp.Or(g.bond(p), g.parents.bond(p), g.children.bond(p))
 }
 
 // linked reports whether there is a link to p that has a property.
@@ -298,6 +326,9 @@ func (n *Net) linked(p peer.ID, has func(*link) bool) bool {
 
 // isKnown reports whether a peer is a bootstrap peer, a member of a group, or bonded.
 func (n *Net) isKnown(p peer.ID) bool {
+	if n.replica {
+		return n.bootstrap.has(p) || slices.ContainsFunc(n.openGroups(), func(g *Group) bool { return g.parents.contacts.knows(p) })
+	}
 	return n.bootstrap.has(p) || n.linked(p, func(l *link) bool { return l.known() || l.entitled() })
 }
 
@@ -305,6 +336,9 @@ func (n *Net) isKnown(p peer.ID) bool {
 // an attempt, awaitBond waits for its end: the other side may use the bond before
 // we have read Accept.
 func (g *Group) awaitBond(p peer.ID) *bond {
+	if b := g.children.bond(p); b != nil && b.ready() {
+		return b
+	}
 	for {
 		g.mu.Lock()
 		l := g.links[p]
@@ -315,12 +349,10 @@ func (g *Group) awaitBond(p peer.ID) *bond {
 		b, a, changed := l.bond, l.attempt, l.changed
 		g.mu.Unlock()
 		if b != nil {
-			select {
-			case <-b.notified:
-				return b
-			case <-b.ctx.Done():
+			if !b.ready() {
 				return nil
 			}
+			return b
 		}
 		select {
 		case <-a.done:

@@ -66,6 +66,9 @@ func (m *Mesh) Listen(service string, accept func(mesh.Peer, io.ReadWriteCloser)
 	if m.closed() {
 		return nil, ErrClosed
 	}
+	if m.net.replica {
+		return nil, fmt.Errorf("offer %s: %w", service, errReplica)
+	}
 	if !m.offer(service, accept) {
 		return nil, fmt.Errorf("this node offers %s already", service)
 	}
@@ -190,6 +193,9 @@ func (m *Mesh) find(service string) []mesh.Peer {
 	if m.accept[service] != nil || service == "" {
 		peers = append(peers, m.peer(m.net.id, nil))
 	}
+	if m.group != nil && m.net.replica {
+		peers = append(peers, m.group.parents.meshPeers(service)...)
+	}
 	nodes := m.net.nodes.all()
 	for p, e := range nodes {
 		if p != m.net.id && (service == "" && m.group == nil || slices.Contains(m.services(p, e), service)) {
@@ -197,7 +203,7 @@ func (m *Mesh) find(service string) []mesh.Peer {
 		}
 	}
 	if service == "" && m.group == nil {
-		for _, p := range m.net.host.Network().Peers() {
+		for _, p := range m.net.peers() {
 			if nodes[p] == nil {
 				peers = append(peers, m.peer(p, nil))
 			}
@@ -241,6 +247,9 @@ func (m *Mesh) services(p peer.ID, e *entry) []string {
 	if right, _ := m.group.rightOf(e.name); right < codec.RightWrite {
 		return nil
 	}
+	if m.net.replica {
+		return e.services // see SetServers
+	}
 	var all []byte // each tag of the group has the same names, sealed with another key
 	for _, tag := range e.groups {
 		if tag.Group == m.group.id {
@@ -272,6 +281,9 @@ func (m *Mesh) peer(p peer.ID, e *entry) (out mesh.Peer) {
 	}
 	if m.group != nil {
 		out.Right, _ = m.group.rightOf(out.ID)
+		if grant := m.group.cfg.Grant; grant != nil {
+			out.Invitation = grant(out.ID).Invitation
+		}
 	}
 	return out
 }
@@ -371,7 +383,11 @@ func (m *Mesh) Services() []status.MeshService {
 	}
 	offer(m.net.self, m.offers())
 	m.mu.Lock()
-	for p, e := range m.net.nodes.all() {
+	nodes := m.net.nodes.all()
+	if m.group != nil && m.net.replica {
+		nodes = m.group.parents.contacts.allServers()
+	}
+	for p, e := range nodes {
 		if p != m.net.id {
 			offer(e.name, m.services(p, e))
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/logmesh/logmesh/codec"
@@ -26,13 +27,19 @@ const (
 	meshInAll  = 2048
 )
 
-// rightFor returns the right that a peer needs to connect to a service of a restricted group. To offer one, it needs
-// codec.RightWrite.
-func rightFor(service string) codec.Right {
-	if strings.HasPrefix(service, "stream/") {
-		return codec.RightRead
+// callerRight returns the present right of the dialing side of a connection in a group. Package mesh compares it with Function.Right.
+type callerRight struct {
+	group *Group // nil: the connection belongs to no group
+	name  codec.PeerID
+}
+
+// CallerRight is described at mesh.Host.
+func (c callerRight) CallerRight() codec.Right {
+	if c.group == nil {
+		return codec.RightOperate
 	}
-	return codec.RightWrite
+	right, _ := c.group.rightOf(c.name)
+	return right
 }
 
 // Dial implements mesh.Host.
@@ -46,7 +53,9 @@ func (m *Mesh) Dial(ctx context.Context, to codec.PeerID, service string) (io.Re
 	}
 	open := &codec.Connect{Service: service}
 	var b *bond
-	if m.group == nil {
+	if m.group == nil && m.net.replica {
+		err = errReplica
+	} else if m.group == nil {
 		err = m.net.reach(ctx, p)
 	} else {
 		open.Group = m.group.id
@@ -57,6 +66,10 @@ func (m *Mesh) Dial(ctx context.Context, to codec.PeerID, service string) (io.Re
 	}
 	if err != nil {
 		return nil, err
+	}
+	caller := callerRight{m.group, m.net.self}
+	if b != nil && b.version < codec.ReplicaVersion && strings.HasPrefix(service, "function/") && caller.CallerRight() == codec.RightRead {
+		return nil, fmt.Errorf("%w: the peer runs an older version, whose functions need the right write", mesh.ErrDenied)
 	}
 	head, err := codec.AppendFrame(nil, open)
 	if err != nil {
@@ -73,9 +86,13 @@ func (m *Mesh) Dial(ctx context.Context, to codec.PeerID, service string) (io.Re
 		leave()
 		return nil, err
 	}
-	c := &dialedConn{Stream: s, head: head, leave: leave, superseded: m.net.paths.superseded(s.Conn())}
+	c := &dialedConn{Stream: s, callerRight: caller, head: head, leave: leave, superseded: m.net.paths.superseded(s.Conn())}
 	if b != nil {
 		c.unbind = context.AfterFunc(b.ctx, func() { _ = s.Reset() })
+	}
+	if b != nil && b.replica {
+		done := m.net.idle.use(b, s.Conn())
+		c.leave, c.unbonded = func() { leave(); done() }, func() { m.group.unbond(p, b) }
 	}
 	return c, nil
 }
@@ -89,20 +106,29 @@ func (m *Mesh) dialSelf(service string) (io.ReadWriteCloser, error) {
 		return nil, errors.New("this node does not offer it")
 	}
 	here, there := pipe.New(0)
+	caller := callerRight{m.group, m.net.self}
 	go func() {
 		defer func() { _ = there.Close() }()
-		accept(m.peer(m.net.id, nil), there)
+		accept(m.peer(m.net.id, nil), localConn{there, caller})
 	}()
-	return here, nil
+	return localConn{here, caller}, nil
+}
+
+// A localConn is an end of a connection of the node with itself.
+type localConn struct {
+	io.ReadWriteCloser
+	callerRight
 }
 
 // A dialedConn is the dialing end of a connection.
 type dialedConn struct {
 	network.Stream
-	head   []byte // a Connect, which is sent with the first data
-	leave  func()
-	unbind func() bool // may be nil
-	over   atomic.Bool
+	callerRight
+	head     []byte // a Connect, which is sent with the first data
+	leave    func()
+	unbind   func() bool // may be nil
+	unbonded func()      // is called if the peer has no bond; may be nil
+	over     atomic.Bool
 
 	superseded <-chan struct{} // see paths.superseded
 }
@@ -124,6 +150,9 @@ func (c *dialedConn) Write(b []byte) (int, error) {
 func (c *dialedConn) Read(b []byte) (int, error) {
 	n, err := c.Stream.Read(b)
 	if reset, ok := errors.AsType[*network.StreamError](err); ok && reset.Remote {
+		if c.unbonded != nil && reset.ErrorCode == codeNotBonded {
+			c.unbonded()
+		}
 		switch code := reset.ErrorCode; code {
 		case codeNoGroup, codeNotBonded, codeBusy, codeClosed, codeNoRight:
 			err = fmt.Errorf("%w: %w", mesh.ErrRefused, codeErrors[code])
@@ -151,6 +180,7 @@ func (c *dialedConn) Close() error {
 // An acceptedConn is the other end.
 type acceptedConn struct {
 	network.Stream
+	callerRight
 	writes atomic.Int32 // in progress
 }
 
@@ -176,9 +206,22 @@ func (n *Net) serveMesh(s network.Stream) {
 	}
 }
 
+// meshGate returns the gate for the incoming connections of a peer.
+func (n *Net) meshGate(p peer.ID) *gate {
+	if !n.base.resources.isReplica(p) {
+		return n.gate(p, n.meshIn, n.meshStrangers)
+	}
+	for _, g := range n.openGroups() {
+		if b := g.children.bond(p); b != nil && g.children.entitled(b) {
+			return n.meshChildren
+		}
+	}
+	return n.meshGuests
+}
+
 func (n *Net) acceptMesh(s network.Stream) network.StreamErrorCode {
 	p := s.Conn().RemotePeer()
-	gate := n.gate(p, n.meshIn, n.meshStrangers)
+	gate := n.meshGate(p)
 	if !gate.enter(p) {
 		return codeBusy
 	}
@@ -199,8 +242,13 @@ func (n *Net) acceptMesh(s network.Stream) network.StreamErrorCode {
 		if b == nil {
 			return codeNotBonded
 		}
-		if right, _ := g.rightOf(b.name); right < rightFor(open.Service) {
+		right, _ := g.rightOf(b.name)
+		if right < codec.RightRead { // package mesh checks the right for each call of a function
 			return codeNoRight
+		}
+		if b.replica {
+			defer n.idle.use(b, s.Conn())()
+			defer g.children.guard(b, s, right)()
 		}
 		defer context.AfterFunc(b.ctx, func() { _ = s.Reset() })()
 		m = g.mesh
@@ -211,7 +259,7 @@ func (n *Net) acceptMesh(s network.Stream) network.StreamErrorCode {
 	if accept == nil {
 		return codeNoGroup
 	}
-	c := &acceptedConn{Stream: s}
+	c := &acceptedConn{Stream: s, callerRight: callerRight{m.group, encodePeer(p)}}
 	e, _ := n.nodes.find(p)
 	accept(m.peer(p, e), c)
 	_ = c.Close()

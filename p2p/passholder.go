@@ -73,7 +73,7 @@ func (h *passHolder) keep() {
 	h.mu.Lock()
 	maps.DeleteFunc(h.visits, func(p peer.ID, _ *visit) bool { return !n.connected(p) && !n.bootstrap.has(p) })
 	h.mu.Unlock()
-	for _, p := range n.host.Network().Peers() {
+	for _, p := range n.peers() {
 		if h.isRelay(p) && n.relays.trusts(p) && h.due(p) {
 			n.wg.Go(func() { _ = h.show(n.ctx, p) }) // the next call tries again
 		}
@@ -207,7 +207,7 @@ func (g *Group) awaitRelay(l *link) {
 // refusingRelays returns the connected keyless relays that are of no use to the group.
 func (g *Group) refusingRelays() (out []status.UnreachablePeer) {
 	n := g.net
-	for _, p := range n.host.Network().Peers() {
+	for _, p := range n.peers() {
 		switch v := n.passes.last(p); {
 		case v != nil && v.refuses(g.id):
 			out = append(out, status.UnreachablePeer{Peer: encodePeer(p), Reason: errNoPass.Error()})

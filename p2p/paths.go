@@ -145,7 +145,7 @@ func isClosed(c <-chan struct{}) bool {
 func (ps *paths) check() {
 	n := ps.net
 	byPeer := map[peer.ID][]network.Conn{}
-	for _, c := range n.host.Network().Conns() {
+	for _, c := range n.conns() {
 		byPeer[c.RemotePeer()] = append(byPeer[c.RemotePeer()], c)
 	}
 	// A WebSocket may come from a proxy on this machine. An older node sends no beats.

@@ -33,9 +33,9 @@ func newGroupTopic(g *Group) (*groupTopic, error) {
 
 // Broadcast asks all members by gossip for their blocks. It sets the group, log
 // id and requester of req. Gossip may lose the message, so repeat it. In a crowd, a node that has found the group
-// sends nothing: its bonds are enough.
+// sends nothing: its bonds are enough. A replica never sends anything.
 func (g *Group) Broadcast(req codec.AvailabilityRequest) error {
-	if g.net.nodes.count() > crowd && g.attached() {
+	if g.net.replica || g.net.nodes.count() > crowd && g.attached() {
 		return nil
 	}
 	req.Group, req.Log, req.Requester = g.id, g.cfg.Log(), g.net.self

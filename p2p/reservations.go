@@ -70,7 +70,7 @@ func (r *reservations) reaches(relay peer.ID) bool {
 // each node has its own order, which spreads the load. A punched connection does not show that others can dial the peer.
 func (r *reservations) candidates() []network.Conn {
 	newest := map[peer.ID]network.Conn{}
-	for _, c := range r.net.host.Network().Conns() {
+	for _, c := range r.net.conns() {
 		other := newest[c.RemotePeer()]
 		if directionOf(c) == network.DirOutbound && r.usable(c) && !r.net.paths.punched(c) && (other == nil || c.Stat().Opened.After(other.Stat().Opened)) {
 			newest[c.RemotePeer()] = c

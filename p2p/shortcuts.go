@@ -95,20 +95,20 @@ func (n *Net) identified(ctx context.Context, p peer.ID) {
 	}
 }
 
-// NewStream implements host.Host. A stream of protoQuickBond does not wait for the peer's protocols. Its first read fails if the
+// NewStream implements host.Host. A stream of protoQuickBond or protoReplica does not wait for the peer's protocols. Its first read fails if the
 // peer lacks that protocol.
 func (n *node) NewStream(ctx context.Context, p peer.ID, ids ...protocol.ID) (network.Stream, error) {
-	if len(ids) != 1 || ids[0] != protoQuickBond {
+	if len(ids) != 1 || ids[0] != protoQuickBond && ids[0] != protoReplica {
 		return n.BasicHost.NewStream(ctx, p, ids...)
 	}
 	s, err := n.Network().NewStream(ctx, p)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.SetProtocol(protoQuickBond); err != nil {
+	if err := s.SetProtocol(ids[0]); err != nil {
 		return nil, errors.Join(err, s.Reset())
 	}
-	return presumedStream{s, msmux.NewMSSelect(s, protoQuickBond)}, nil
+	return presumedStream{s, msmux.NewMSSelect(s, ids[0])}, nil
 }
 
 // presumedStream is a stream that proposes its protocol with its first write.

@@ -28,6 +28,9 @@ const (
 // received returns a number that grows with everything that arrives from a peer. Only watchPeers calls
 // it.
 func (n *Net) received(p peer.ID) (signs uint64, state connState) {
+	if n.base.resources.isReplica(p) {
+		return 0, connNone
+	}
 	for _, c := range n.host.Network().ConnsToPeer(p) {
 		signs, state = signs+signsOf(c), max(state, connOpen)
 		if overTCP := (*countingConn)(nil); c.As(&overTCP) && overTCP.full() {

@@ -53,13 +53,18 @@ type stream struct {
 
 func newStream(s network.Stream, g *Group, b *bond) *stream {
 	buffer := 64 << 10
-	if proto := s.Protocol(); proto == protoCall || proto == protoReply || proto == protoHeartbeat { // few or small frames
-		buffer = 1 << 10
+	if proto := s.Protocol(); proto == protoCall || proto == protoReply || proto == protoHeartbeat || proto == protoFeed || b.child != nil {
+		buffer = 1 << 10 // there are few or small frames, or thousands of such streams
 	}
-	return &stream{
+	st := &stream{
 		Stream: s, r: bufio.NewReaderSize(s, buffer), group: g, bond: b, superseded: g.net.paths.superseded(s.Conn()),
 		unbind: context.AfterFunc(b.ctx, func() { _ = s.ResetWithError(codeNotBonded) }),
 	}
+	if b.replica && s.Protocol() != protoFeed { // a feed stream outlasts its requests
+		unbind, done := st.unbind, g.net.idle.use(b, s.Conn())
+		st.unbind = func() bool { done(); return unbind() }
+	}
+	return st
 }
 
 // Superseded returns a channel that is closed when a new stream would take a better path.
@@ -278,7 +283,7 @@ type server func(network.Stream) network.StreamErrorCode
 func (n *Net) groupServer(handle func(*stream, codec.RaftOpen) network.StreamErrorCode) server {
 	return func(s network.Stream) network.StreamErrorCode {
 		p := s.Conn().RemotePeer()
-		if !n.linked(p, func(l *link) bool { return l.bonded() || l.attempt != nil }) {
+		if !n.linked(p, func(l *link) bool { return l.bonded() || l.attempt != nil }) && !n.hasChild(p) {
 			return codeNotBonded // before any frame is read
 		}
 		_ = s.SetReadDeadline(time.Now().Add(n.wait.open))
@@ -295,7 +300,10 @@ func (n *Net) groupServer(handle func(*stream, codec.RaftOpen) network.StreamErr
 		if b == nil {
 			return codeNotBonded
 		}
-		if !g.checkLog(b, open.Log) {
+		if b.replica && !slices.Contains(replicaProtocols, s.Protocol()) {
+			return codeNoRight
+		}
+		if !b.replica && !g.checkLog(b, open.Log) {
 			return codeLog
 		}
 		if !g.enter() {
@@ -307,6 +315,9 @@ func (n *Net) groupServer(handle func(*stream, codec.RaftOpen) network.StreamErr
 		return handle(st, open)
 	}
 }
+
+// replicaProtocols are the group protocols that a replica may use.
+var replicaProtocols = []protocol.ID{protoFeed, protoSync, protoCall}
 
 func readOpen(s network.Stream) (open codec.RaftOpen, err error) {
 	if s.Protocol() == protoRaft || s.Protocol() == protoHeartbeat {
@@ -323,9 +334,14 @@ func readOpen(s network.Stream) (open codec.RaftOpen, err error) {
 func (g *Group) replaceStream(st *stream) (release func()) {
 	proto := st.Protocol()
 	g.mu.Lock()
-	l := g.link(st.bond.peer)
-	old := l.serving[proto]
-	l.serving[proto] = st
+	var serving map[protocol.ID]*stream
+	if c := st.bond.child; c != nil {
+		serving = c.serving
+	} else {
+		serving = g.link(st.bond.peer).serving
+	}
+	old := serving[proto]
+	serving[proto] = st
 	g.mu.Unlock()
 	if old != nil {
 		_ = old.ResetWithError(codeReplaced)
@@ -333,8 +349,8 @@ func (g *Group) replaceStream(st *stream) (release func()) {
 	return func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		if l.serving[proto] == st {
-			delete(l.serving, proto)
+		if serving[proto] == st {
+			delete(serving, proto)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math/big"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -38,6 +39,7 @@ func timelessCertificate() *x509.Certificate {
 type tlsTransport struct {
 	self     peer.ID
 	identity *p2ptls.Identity
+	offers   []string // the multiplexers of a dial
 }
 
 func newTLS(key crypto.PrivKey) (*tlsTransport, error) {
@@ -46,21 +48,23 @@ func newTLS(key crypto.PrivKey) (*tlsTransport, error) {
 		return nil, err
 	}
 	identity, err := p2ptls.NewIdentity(key, p2ptls.WithCertTemplate(timelessCertificate()))
-	return &tlsTransport{self, identity}, err
+	return &tlsTransport{self, identity, []string{yamux.ID}}, err
 }
 
 func (*tlsTransport) ID() protocol.ID { return p2ptls.ID }
 
 func (t *tlsTransport) SecureInbound(ctx context.Context, c net.Conn, p peer.ID) (sec.SecureConn, error) {
-	return t.secure(ctx, tls.Server, c, p)
+	return t.secure(ctx, tls.Server, c, p, []string{quietYamux, yamux.ID})
 }
 
 func (t *tlsTransport) SecureOutbound(ctx context.Context, c net.Conn, p peer.ID) (sec.SecureConn, error) {
-	return t.secure(ctx, tls.Client, c, p)
+	return t.secure(ctx, tls.Client, c, p, t.offers)
 }
 
 // secure makes the handshake. If want is not empty, the other end must prove that it is this peer.
-func (t *tlsTransport) secure(ctx context.Context, side func(net.Conn, *tls.Config) *tls.Conn, raw net.Conn, want peer.ID) (_ sec.SecureConn, err error) {
+func (t *tlsTransport) secure(ctx context.Context, side func(net.Conn, *tls.Config) *tls.Conn, raw net.Conn, want peer.ID,
+	muxers []string,
+) (_ sec.SecureConn, err error) {
 	defer func() {
 		if v := recover(); v != nil { // the handshake parses a stranger's certificate and key
 			_ = raw.Close()
@@ -69,9 +73,9 @@ func (t *tlsTransport) secure(ctx context.Context, side func(net.Conn, *tls.Conf
 	}()
 	c := &tlsConn{self: t.self, below: &joiningConn{Conn: raw}}
 	config, _ := t.identity.ConfigForPeer(want)
-	config.NextProtos = append([]string{yamux.ID}, config.NextProtos...) // this saves the round trip that chooses the multiplexer
-	config.CurvePreferences = []tls.CurveID{tls.X25519, tls.CurveP256}   // as in Noise; the default adds 2 KB to the handshake
-	config.DynamicRecordSizingDisabled = true                            // yamux has no use for a part of a frame
+	config.NextProtos = slices.Concat(muxers, config.NextProtos)       // this saves the round trip that chooses the multiplexer
+	config.CurvePreferences = []tls.CurveID{tls.X25519, tls.CurveP256} // as in Noise; the default adds 2 KB to the handshake
+	config.DynamicRecordSizingDisabled = true                          // yamux has no use for a part of a frame
 	config.VerifyPeerCertificate = func(chain [][]byte, _ [][]*x509.Certificate) (err error) {
 		if c.key, err = provedKey(chain); err != nil {
 			return err
@@ -123,8 +127,8 @@ func (c *tlsConn) RemotePeer() peer.ID            { return c.peer }
 func (c *tlsConn) RemotePublicKey() crypto.PubKey { return c.key }
 
 func (c *tlsConn) ConnState() (s network.ConnectionState) {
-	if c.ConnectionState().NegotiatedProtocol == yamux.ID {
-		s.StreamMultiplexer, s.UsedEarlyMuxerNegotiation = yamux.ID, true
+	if id := c.ConnectionState().NegotiatedProtocol; id == yamux.ID || id == quietYamux {
+		s.StreamMultiplexer, s.UsedEarlyMuxerNegotiation = protocol.ID(id), true
 	}
 	return s
 }

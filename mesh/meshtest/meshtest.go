@@ -86,6 +86,27 @@ func (x *Node) SetSilent(silent bool) {
 	x.net.change()
 }
 
+// SetRight replaces the node's right in its groups. Function.Right does not apply to a node whose right is 0.
+func (x *Node) SetRight(right codec.Right) {
+	x.net.mu.Lock()
+	defer x.net.mu.Unlock()
+	x.self.Right = right
+	x.net.change()
+}
+
+// groupConn is an end of a connection in a group.
+type groupConn struct {
+	io.ReadWriteCloser
+	caller *Node
+}
+
+// CallerRight is described at mesh.Host.
+func (c groupConn) CallerRight() codec.Right {
+	c.caller.net.mu.Lock()
+	defer c.caller.net.mu.Unlock()
+	return cmp.Or(c.caller.self.Right, codec.RightOperate)
+}
+
 // Disconnect breaks all connections of the node. New connections are possible at once.
 func (x *Node) Disconnect() {
 	x.net.mu.Lock()
@@ -212,6 +233,9 @@ func (x *Node) dial(peer codec.PeerID, service, group string) (io.ReadWriteClose
 		return nil, errors.New("the peer is gone, or does not serve " + service)
 	}
 	c, s := pipe.New(x.see(y).RTT / 2)
+	if group != "" {
+		c, s = groupConn{c, x}, groupConn{s, x}
+	}
 	x.conns[c], y.conns[s] = true, true
 	accept, caller := y.listeners[service], y.see(x)
 	go func() {
