@@ -46,8 +46,7 @@ func TestCommandsInFlightWhileLeadersChange(t *testing.T) {
 	})
 }
 
-// When 4,096 other sessions have replaced a node's session, its next request fails, because
-// earlier copies may have been applied. The one after it uses a new session.
+// When 4,096 other sessions have replaced a node's session, the node opens a new one for its next request.
 func TestEvictedSessions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newLone(t, true, &actortest.Network{})
@@ -59,12 +58,6 @@ func TestEvictedSessions(t *testing.T) {
 			require.Equal(t, codec.CallOK, (<-taken).Status)
 		}
 		synctest.Wait()
-		call, err := x.Begin(actortest.Echo("unlucky"))
-		require.NoError(t, err)
-		o, _, err := x.Await(x.context(), call)
-		require.NoError(t, err)
-		require.ErrorIs(t, o.Err, ErrSessionExpired)
-		require.True(t, o.Maybe)
 		x.execute("lucky")
 		last, _ := x.state.Last()
 		require.Equal(t, "lucky", last)

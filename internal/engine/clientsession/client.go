@@ -232,6 +232,9 @@ func (c *Client) Missed(ended func(codec.SessionID, uint64) bool) {
 			c.end(call, state.Outcome{Err: errMissed, Maybe: true})
 		}
 	}
+	if session != 0 && ended(session, c.low+uint64(len(c.pending))) { // no request has that number, so the group forgot the session
+		c.expired()
+	}
 }
 
 var errMissed = errors.New("this node was far behind and has fetched the state of the others, which does not tell the outcome")

@@ -334,6 +334,23 @@ func TestClientSessionExpires(t *testing.T) {
 	})
 }
 
+// An idle client opens a new session if the state that it has fetched from others lacks its old one.
+func TestSessionForgottenInCheckpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLeader(t)
+		requireDone(t, l.begin(t, "first"), "first")
+		l.with(func(l *fakeLeader) {
+			l.client.Missed(l.state.Ended)
+			require.True(t, l.client.Owns(2), "the state has the session")
+			for i := range state.MaxSessions {
+				l.append("other", [][]byte{codec.AppendCommand(nil, codec.Command{Payload: fmt.Appendf(nil, "%016d", i)})})
+			}
+			l.client.Missed(l.state.Ended)
+		})
+		requireDone(t, l.begin(t, "second"), "second")
+	})
+}
+
 // The window limits the commands without an answer.
 func TestClientWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -165,6 +165,9 @@ func (s *State) command(to *commit, e *codec.Entry, c codec.Command) {
 		if old := s.sessions.open(e.Index, c.Payload); old != 0 {
 			delete(s.touched, old)
 			to.writes = append(to.writes, Write{Op: OpDelete, Key: sessionKey(old)})
+			if s.Reports != nil && s.Reports(old) {
+				to.results = append(to.results, Outcome{Session: old, Index: e.Index, Result: ResultExpired})
+			}
 		}
 		id := codec.SessionID(e.Index)
 		s.touched[id] = s.sessions[id]

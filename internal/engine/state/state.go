@@ -21,6 +21,7 @@ const Format = "kv/1"
 type State struct {
 	// Reports selects the sessions whose requests have outcomes; nil: all. Every opening of a session has one. Set it
 	// before the first entry is applied.
+	// A session that it selects also has the outcome ResultExpired when the group forgets it. So its client opens another one in time.
 	Reports func(codec.SessionID) bool
 	// Recovered reports whether the group was restored or recovered, so that it may have lost writes; nil: it was not. Set
 	// it before the first transaction. Any goroutine may call it.
