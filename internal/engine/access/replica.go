@@ -16,7 +16,8 @@ const MaxBatch = 2048
 
 // Replica is the row of a replica that a restricted group has admitted. It outlasts the invitation.
 type Replica struct {
-	Right      codec.Right // RightWrite at most; 0: an operator has removed the replica
+	Right      codec.Right // RightRead or RightWrite
+	Removed    bool        // by an operator
 	Invitation string      // by which it came
 	Ends       uint64      // as in codec.Grant
 	Log        codec.LogID // as in Invitation
@@ -29,7 +30,9 @@ func (r Replica) Grant() codec.Grant {
 }
 
 // Lasts reports whether the replica was not removed, and its right has not ended. The row may be of a former log.
-func (r Replica) Lasts(tx *state.Tx) bool { return r.Right != 0 && !r.Grant().Ended(tx.Now) }
+func (r Replica) Lasts(tx *state.Tx) bool {
+	return r.Right != 0 && !r.Removed && !r.Grant().Ended(tx.Now)
+}
 
 // Valid reports whether the row gives a right in a log.
 func (r Replica) Valid(tx *state.Tx, log codec.LogID) bool { return r.Log == log && r.Lasts(tx) }
@@ -58,7 +61,7 @@ func Replicas(tx *state.Tx) iter.Seq2[codec.PeerID, Replica] {
 
 // SetReplica gives a replica a right in a log. The caller counts a new replica with Invitation.CountReplicas.
 func SetReplica(tx *state.Tx, log codec.LogID, peer codec.PeerID, g codec.Grant) {
-	row := Replica{Right: min(g.Right, codec.RightWrite), Invitation: g.Invitation, Ends: g.Ends, Log: log, Index: tx.Index}
+	row := Replica{Right: min(max(g.Right, codec.RightRead), codec.RightWrite), Invitation: g.Invitation, Ends: g.Ends, Log: log, Index: tx.Index}
 	replicas.set(tx, admission{Peer: string(peer)}, row, 0)
 }
 
@@ -79,7 +82,8 @@ func RemoveReplica(tx *state.Tx, log codec.LogID, peer codec.PeerID) bool {
 	r, found := FindReplica(tx, peer)
 	if found {
 		readInvitations(tx)
-		SetReplica(tx, log, peer, codec.Grant{Invitation: r.Invitation})
+		r.Removed, r.Log, r.Index = true, log, tx.Index
+		replicas.set(tx, admission{Peer: string(peer)}, r, 0)
 	}
 	return found
 }
@@ -90,7 +94,7 @@ func readInvitations(tx *state.Tx) { tx.Read(invitations.prefix(), state.End(inv
 // ReplicasBy returns up to limit replicas of any log that came by an invitation, and that no operator has removed.
 func ReplicasBy(tx *state.Tx, invitation string, limit int) (peers []codec.PeerID) {
 	for peer, r := range Replicas(tx) {
-		if r.Invitation == invitation && r.Right != 0 {
+		if r.Invitation == invitation && !r.Removed {
 			if peers = append(peers, peer); len(peers) == limit {
 				break
 			}

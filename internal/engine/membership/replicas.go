@@ -108,7 +108,7 @@ const replicaAdvice = "an operator can make a new ticket with `logmesh ticket --
 
 // barred returns the reason for which a replica's own row keeps it out.
 func barred(peer codec.PeerID, row access.Replica) string {
-	if row.Right == 0 {
+	if row.Removed {
 		return fmt.Sprintf("an operator has removed the replica %s: %s", peer.Short(), replicaAdvice)
 	}
 	return fmt.Sprintf("the right of %s has ended: %s", peer.Short(), replicaAdvice)

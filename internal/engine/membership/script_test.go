@@ -27,12 +27,16 @@ import (
 //	lead · lag · follow      lag: A leads, but its rows lack entries of earlier leaders
 //	bond PEER VERSION        0 ends the bond
 //	silent ID [long]         Raft takes the member for absent if it is ephemeral, or if it was silent for long
-//	invite NAME RIGHT NODES · close NAME · permit PEER ID      writes of others
+//	invite NAME RIGHT NODES [replica] [for=D] [expires=D] · close NAME · permit PEER ID      writes of others
+//	remove PEER · exclude PEER NAME · readmit      more of them: of a replica, of a member, and of former replicas
+//	bring PEER NAME [ephemeral] · forget PEER      a replica's bond begins with an invitation, or ends
+//	recover                  another log begins
 //	wait D
 //
 // These ask the rules, and print the decision:
 //
 //	ask PEER MESSAGE [ID|NAME] · present PEER NAME · admit PEER · holder ID · tick · expired ID
+//	replica PEER · anchors PEER NAME
 //
 // commit applies the Write that is under way, and prints the rows.
 func TestScripts(t *testing.T) {
@@ -62,6 +66,8 @@ type script struct {
 	rules *Rules
 	facts Facts
 	write Write // under way
+	log   codec.LogID
+	keys  map[string]ed25519.PrivateKey // of the newest invitation with each name
 
 	versions map[codec.PeerID]uint64
 	silent   codec.RaftID
@@ -77,7 +83,8 @@ func newScript(t *testing.T) *script {
 	rows, err := state.Open(state.NewMemory())
 	require.NoError(t, err)
 	s := &script{t: t, state: rows, executor: state.NewExecutor(rows, nil), versions: map[codec.PeerID]uint64{}}
-	s.rules = NewRules("A", false, NewInvitees(testGroup, func() codec.LogID { return testLog }, rows))
+	s.log, s.keys = testLog, map[string]ed25519.PrivateKey{}
+	s.rules = NewRules("A", false, NewInvitees(testGroup, func() codec.LogID { return s.log }, rows))
 	s.facts = Facts{
 		Now: time.Unix(1e9, 0), RaftID: 1, Member: true, Leads: true, Current: true,
 		Config: codec.Configuration{}.With(codec.Member{RaftID: 1, Peer: "A", Role: codec.RoleVoter}),
@@ -121,6 +128,7 @@ func (s *script) commit(request []byte) state.Result {
 
 // update makes a write that does not come from the rules.
 func (s *script) update(do func(*state.Tx)) {
+	s.commit(new(state.Request).Append(nil)) // deletes the rows that have expired
 	request, err := s.state.Request(s.facts.Now, do)
 	require.NoError(s.t, err)
 	require.Equal(s.t, state.ResultOK, s.commit(request))
@@ -159,20 +167,67 @@ func (s *script) run(w []string) {
 	case "silent":
 		s.silent, s.long = s.id(w[1]), len(w) > 2
 	case "invite":
-		i := access.Invitation{Name: w[1], Key: testKey.Public().(ed25519.PublicKey), Right: s.right(w[2]), Nodes: s.number(w[3]), Log: testLog}
-		s.update(func(tx *state.Tx) { access.Invite(tx, i) })
+		s.invite(w[1:])
+	case "bring":
+		m := s.present(codec.PeerID(w[1]), w[2])
+		m.Ephemeral = len(w) > 3
+		s.rules.invitees.PresentReplica(codec.PeerID(w[1]), m)
+	case "forget":
+		s.rules.invitees.ForgetReplica(codec.PeerID(w[1]))
+	case "remove":
+		s.update(func(tx *state.Tx) { require.True(s.t, access.RemoveReplica(tx, s.log, codec.PeerID(w[1]))) })
+	case "exclude":
+		s.update(func(tx *state.Tx) { access.Exclude(tx, s.member([]string{w[1], "9", "invitation=" + w[2]})) })
+	case "readmit":
+		s.update(func(tx *state.Tx) { access.Readmit(tx, s.log) })
+	case "recover":
+		s.log[1]++
 	case "close":
 		s.update(func(tx *state.Tx) { access.Close(tx, w[1]) })
 	case "permit":
 		s.update(func(tx *state.Tx) { access.LetReturn(tx, testLog, s.member([]string{w[1], w[2], "voter"})) })
 	case "wait":
-		d, err := time.ParseDuration(w[1])
-		require.NoError(s.t, err)
-		f.Now = f.Now.Add(d)
+		f.Now = f.Now.Add(s.duration(w[1]))
 	default:
 		f.Rights = Rights(f.Config, f.RaftID, false)
 		fmt.Fprintf(&s.out, "%s: %s\n", strings.Join(w, " "), s.decide(w))
 	}
+}
+
+func (s *script) duration(word string) time.Duration {
+	d, err := time.ParseDuration(word)
+	require.NoError(s.t, err)
+	return d
+}
+
+// invite makes an invitation. The first one of a name has testKey, and later ones have other keys.
+func (s *script) invite(w []string) {
+	key := testKey
+	if last, again := s.keys[w[0]]; again {
+		key = ed25519.NewKeyFromSeed(last.Public().(ed25519.PublicKey))
+	}
+	s.keys[w[0]] = key
+	i := access.Invitation{Name: w[0], Key: key.Public().(ed25519.PublicKey), Right: s.right(w[1]), Nodes: s.number(w[2]), Log: s.log}
+	for _, word := range w[3:] {
+		switch option, value, _ := strings.Cut(word, "="); option {
+		case "replica":
+			i.Key, i.ReplicaKey = nil, i.Key
+		case "for":
+			i.For = s.duration(value)
+		case "expires":
+			i.Until = s.facts.Now.Add(s.duration(value))
+		}
+	}
+	s.update(func(tx *state.Tx) { access.Invite(tx, i) })
+}
+
+// present returns a peer's proof of the newest invitation with a name.
+func (s *script) present(peer codec.PeerID, name string) *codec.Present {
+	key, made := s.keys[name]
+	if !made {
+		key = testKey
+	}
+	return &codec.Present{Invitation: name, Signature: ed25519.Sign(key, codec.InvitationText(testGroup, name, peer))}
 }
 
 func (s *script) member(w []string) codec.Member {
@@ -200,8 +255,13 @@ func (s *script) decide(w []string) string {
 		return answerText(a, "goes on") + s.begin(write)
 	case "present":
 		peer := codec.PeerID(w[1])
-		m := &codec.Present{Invitation: w[2], Signature: ed25519.Sign(testKey, codec.InvitationText(testGroup, w[2], peer))}
-		return cmp.Or(clause(s.rules.invitees.Present(f.Now, peer, m)), "may join")
+		return cmp.Or(clause(s.rules.invitees.Present(f.Now, peer, s.present(peer, w[2]))), "may join")
+	case "replica":
+		g, _ := s.rules.invitees.Replica(f.Now, codec.PeerID(w[1]))
+		return grantText(g)
+	case "anchors":
+		peer := codec.PeerID(w[1])
+		return strconv.FormatBool(s.rules.invitees.Anchors(f.Now, peer, s.present(peer, w[2])))
 	case "admit":
 		g, a, write := s.rules.Admit(f, codec.PeerID(w[1]))
 		return answerText(a, "joins with "+grantText(g)) + s.begin(write)
@@ -247,7 +307,7 @@ func (s *script) message(w []string) codec.Message {
 		return &codec.Revoke{Invitation: w[1]}
 	}
 	return map[string]codec.Message{
-		"Restrict": &codec.Restrict{}, "Propose": &codec.Propose{}, "ReadIndex": &codec.ReadIndex{}, "Members": &codec.Members{},
+		"Restrict": &codec.Restrict{}, "Propose": &codec.Propose{}, "ReadIndex": &codec.ReadIndex{}, "Members": &codec.Members{}, "Enroll": &codec.Enroll{},
 	}[w[0]]
 }
 
@@ -274,6 +334,11 @@ func (s *script) rows() string {
 	require.True(s.t, s.rules.read(&s.facts, func(tx *state.Tx) {
 		for _, x := range access.Returns(tx, testLog) {
 			list = append(list, string(x.Peer)+" may return with "+grantText(x.Grant))
+		}
+		for peer, r := range access.Replicas(tx) {
+			if r.Lasts(tx) {
+				list = append(list, string(peer)+" has "+grantText(r.Grant()))
+			}
 		}
 		for _, c := range access.Changes(tx, 1) {
 			list = append(list, fmt.Sprintf("last record: %q", c.What))
