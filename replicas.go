@@ -23,17 +23,11 @@ type (
 )
 
 // Replicas asks the servers for the replicas below them. In a restricted group it adds those that are admitted and absent, as
-// far as this node's rows know them. It needs no quorum.
+// far as this node's rows know them. It needs no quorum. The error is a *RefusedError on a node that is no member.
 func (g *Group) Replicas(ctx context.Context) (Replicas, error) {
-	var connected []codec.Replica
-	var silent []PeerID
-	if a, ok := any(g.actors).(interface {
-		Replicas(context.Context) ([]codec.Replica, []codec.PeerID, error)
-	}); ok {
-		var err error
-		if connected, silent, err = a.Replicas(ctx); err != nil {
-			return Replicas{}, g.withCause(err)
-		}
+	connected, silent, err := g.actors.Replicas(ctx)
+	if err != nil {
+		return Replicas{}, g.withCause(err)
 	}
 	var admitted []ReplicaStatus
 	if g.actors.Restricted() {
