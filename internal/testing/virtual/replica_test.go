@@ -55,6 +55,7 @@ type device struct {
 func inFleet(t *testing.T, servers int, keepLog int64, test func(*testing.T, *fleet)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fleet{t: t, net: p2ptest.New(20 * time.Millisecond), keepLog: keepLog}
+		defer time.Sleep(time.Minute) // in a bubble, for the timers of the libraries
 		defer f.net.Close()
 		defer func() {
 			var stopping sync.WaitGroup
@@ -289,7 +290,7 @@ func TestReplicaStartsOffline(t *testing.T) {
 		require.Equal(t, "1", r.local("price"))
 		require.True(t, s.Replica.Stale)
 		require.False(t, logmesh.Online(s))
-		time.Sleep(time.Hour) // in a bubble
+		time.Sleep(5 * time.Minute) // in a bubble
 		f.net.Mend()
 		f.servers[0].agree(time.Minute, r)
 
