@@ -38,6 +38,7 @@ type AccessRequest struct {
 	Expires     Span          `json:"expires,omitempty"`             // invite: how long it admits nodes; -1: for ever
 	For         Span          `json:"for,omitempty"`                 // invite, set, token: how long the right lasts
 	Ephemeral   bool          `json:"ephemeral,omitempty"`           // invite
+	Replica     bool          `json:"replica,omitempty"`             // invite: it admits only replicas
 	RemoveNodes bool          `json:"remove_nodes,omitempty"`        // revoke: also remove the nodes that came by the invitation
 }
 
@@ -76,7 +77,7 @@ type AccessChanges struct {
 
 // accessFields has the fields of an AccessRequest that each route takes.
 var accessFields = map[string][]string{
-	"invite":   {"name", "right", "nodes", "expires", "for", "ephemeral"},
+	"invite":   {"name", "right", "nodes", "expires", "for", "ephemeral", "replica"},
 	"token":    {"name", "right", "for"},
 	"set":      {"peer", "right", "for"},
 	"revoke":   {"name", "remove_nodes"},
@@ -115,7 +116,7 @@ func (s *Server) invite(r *http.Request, body []byte) (any, error) {
 		return nil, err
 	}
 	t, err := s.node.Access.Invite(r.Context(), logmesh.Invitation{
-		Name: q.Name, Right: q.Right, Nodes: q.Nodes, Expires: time.Duration(q.Expires), For: time.Duration(q.For), Ephemeral: q.Ephemeral,
+		Name: q.Name, Right: q.Right, Nodes: q.Nodes, Expires: time.Duration(q.Expires), For: time.Duration(q.For), Ephemeral: q.Ephemeral, Replica: q.Replica,
 	})
 	if err != nil {
 		return nil, err

@@ -59,7 +59,8 @@ func TestSchemasAreTheTypes(t *testing.T) {
 		reflect.TypeFor[api.AccessRequest](), reflect.TypeFor[api.AccessChanges](), reflect.TypeFor[logmesh.KeyStatus](),
 		reflect.TypeFor[api.Secret](), reflect.TypeFor[api.Tuning](), reflect.TypeFor[api.Tuned](), reflect.TypeFor[api.ClockConfirmation](),
 		reflect.TypeFor[api.ClockResult](), reflect.TypeFor[api.Mesh](), reflect.TypeFor[api.MeshItem](),
-		reflect.TypeFor[api.MeshCall](),
+		reflect.TypeFor[api.MeshCall](), reflect.TypeFor[logmesh.Replicas](), reflect.TypeFor[api.ReplicaRemoval](),
+		reflect.TypeFor[api.FormerReplicas](), reflect.TypeFor[api.Readmission](), reflect.TypeFor[api.Readmitted](),
 	} {
 		s.put(of)
 	}
@@ -128,6 +129,7 @@ type docBench struct {
 	gate    gate
 	members apitest.Members
 	access  apitest.Access
+	fleet   apitest.Fleet
 	status  logmesh.Status
 }
 
@@ -137,7 +139,7 @@ func newDocBench() *docBench {
 	b := &docBench{status: full[logmesh.Status]()}
 	store := new(apitest.Store).Before(b.gate.hook)
 	b.members.Set(full[logmesh.Membership]())
-	b.access.Now = full[logmesh.Access]()
+	b.access.Now, b.fleet.Now = full[logmesh.Access](), full[logmesh.Replicas]()
 	ok := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) })
 	node := new(meshtest.Network).Node(mesh.Peer{ID: "a", Tags: []string{"eu"}})
 	go func() {
@@ -180,7 +182,7 @@ func newDocBench() *docBench {
 		},
 		Verify:  func(context.Context) (logmesh.Comparison, error) { return full[logmesh.Comparison](), b.gate.err },
 		Network: node, Services: func() []status.MeshService { return []status.MeshService{full[status.MeshService]()} },
-		Boot: "b", Events: oneEvent{}, Metrics: ok, Web: http.HandlerFunc(page), Profiles: true, Token: secret,
+		Fleet: &b.fleet, Boot: "b", Events: oneEvent{}, Metrics: ok, Web: http.HandlerFunc(page), Profiles: true, Token: secret,
 	}, "127.0.0.1:1")
 	_, _ = store.Put(context.Background(), "k", []byte("v"))
 	return b
@@ -253,8 +255,8 @@ func fill(v reflect.Value, depth int) {
 }
 
 func (b *docBench) visit(t *testing.T, v visit) *httptest.ResponseRecorder {
-	b.gate.err, b.members.Fail, b.access.Fail = v.fails, v.fails, v.fails
-	defer func() { b.gate.err, b.members.Fail, b.access.Fail = nil, nil, nil }()
+	b.gate.err, b.members.Fail, b.access.Fail, b.fleet.Fail = v.fails, v.fails, v.fails, v.fails
+	defer func() { b.gate.err, b.members.Fail, b.access.Fail, b.fleet.Fail = nil, nil, nil, nil }()
 	limit := 100 * time.Millisecond // a stream does not end by itself
 	if strings.HasPrefix(v.path, "/v1/mesh/") || strings.HasPrefix(v.path, "/v1/watch?") {
 		limit = time.Second // until it has an event, also on a busy machine
@@ -375,6 +377,12 @@ func visits() map[string][]visit {
 	} {
 		out["post /v1/access/"+what] = change("/v1/access/"+what, body)
 	}
+	for _, path := range []string{"/v1/replicas", "/v1/replicas/former"} {
+		out["get "+path] = append(failures("GET", path, ""), visit{"GET", path, "", nil, nil, 200}, visit{"GET", path + "?timeout=x", "", nil, nil, 400})
+	}
+	out["get /v1/replicas"] = append(out["get /v1/replicas"], visit{"GET", "/v1/replicas?limit=0&peer=x", "", nil, nil, 200}, visit{"GET", "/v1/replicas?limit=-1", "", nil, nil, 400})
+	out["post /v1/replicas/remove"] = append(change("/v1/replicas/remove", `{"peer":"x"}`), visit{"POST", "/v1/replicas/remove", "{}", nil, nil, 400})
+	out["post /v1/replicas/readmit"] = change("/v1/replicas/readmit", `{"except":["x"]}`)
 	out["post /v1/clock/confirm"] = change("/v1/clock/confirm", `{"passed":true}`)
 	out["post /v1/verify"] = append(failures("POST", "/v1/verify", ""), visit{"POST", "/v1/verify", "", nil, nil, 200},
 		visit{"POST", "/v1/verify?timeout=x", "", nil, nil, 400}, visit{"POST", "/v1/verify", "", nil, logmesh.ErrAlone, 409})

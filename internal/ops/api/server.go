@@ -39,6 +39,7 @@ type Node struct {
 	Events          Events
 	Log             func() []byte // the newest log records as lines of JSON; nil: not stored
 	Members         Membership
+	Fleet           Fleet
 	Access          AccessControl           // nil: there are no tokens of the group
 	SetServeRate    func(bytesPerSec int64) // 0: no limit
 	SetPriority     func(logmesh.Priority) error
@@ -63,7 +64,7 @@ type Node struct {
 // Of returns the parts of a node that belong to a group.
 func Of(g *logmesh.Group) Node {
 	return Node{
-		Store: NewStore(g), Tables: g, Network: g.Node(), Group: g, Services: g.Node().Services, Members: g, Access: g,
+		Store: NewStore(g), Tables: g, Network: g.Node(), Group: g, Services: g.Node().Services, Members: g, Fleet: g, Access: g,
 		SetServeRate: g.SetServeRate, SetPriority: g.SetPriority, Backup: g.Backup, BackupConfirmed: g.BackupConfirmed, Verify: g.Verify,
 		Status: g.Status, Syncs: g.Syncs, Peers: g.Peers, Events: g, Boot: g.Boot(), Replica: g.Status().Replica != nil,
 	}

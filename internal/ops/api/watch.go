@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/ops/tables"
 	"github.com/logmesh/logmesh/machine"
@@ -71,7 +72,7 @@ func (s *Server) watchTable(w http.ResponseWriter, r *http.Request, _ []byte) er
 	}
 	// From now on, this node's rows are not older than those that the client got from another one.
 	view := s.node.Tables.View
-	if now.Replica != nil && now.Replica.Loaded && at <= now.Applied { // a replica needs no network for that
+	if s.node.Replica && logmesh.Loaded(now) && at <= now.Applied { // a replica needs no network for that
 		view = s.node.Tables.ViewLocal
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), defaultTimeout)

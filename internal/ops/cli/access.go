@@ -35,7 +35,7 @@ all rights. In a restricted group, only members may ask for anything, each withi
 		}
 		return a.showAccess(now)
 	})
-	return a.jsonFlag(parent(cmd, a.accessRestrict(), a.accessSet(), a.accessRevoke(), a.accessLog()), "print JSON")
+	return a.jsonFlag(parent(cmd, a.accessRestrict(), a.accessSet(), a.accessRevoke(), a.accessReadmit(), a.accessLog()), "print JSON")
 }
 
 func (a *app) showAccess(now logmesh.Access) error {
@@ -77,21 +77,34 @@ member runs one.`,
 
 func (a *app) accessSet() *cobra.Command {
 	var q api.AccessRequest
-	cmd := a.onMember(&cobra.Command{
+	cmd := a.request(&cobra.Command{
 		Use:   "set PEER --right RIGHT",
-		Short: "Change the right of a member",
-		Long: `Change the right of a member. With less than operate, a voter or standby becomes an observer. The leader refuses
-that if too few running voters would be left.
+		Short: "Change the right of a member or a replica",
+		Long: `Change the right of a member or a replica. With less than operate, a voter or standby becomes an observer. The
+leader refuses that if too few running voters would be left. A replica may write at most.
 
 ` + peerHelp,
 		Example: "  logmesh access set L4Nhfn --right write\n  logmesh access set L4Nhfn --right read --for 7d",
-	}, func(ctx context.Context, c *api.Client, _ logmesh.Membership, m logmesh.MemberStatus) (string, error) {
-		if q.Right == 0 {
-			return "", usagef("--right is missing: read, write or operate")
+		Args:    exactArgs("PEER"), ValidArgsFunction: a.completeFromNode(memberCompletions),
+	}, func(ctx context.Context, c *api.Client, args []string) error {
+		all, err := c.Members(ctx)
+		if err != nil {
+			return err
 		}
-		q.Peer = m.Peer
-		_, err := c.ChangeAccess(ctx, "set", q)
-		return fmt.Sprintf("%s may %v", m.Peer, q.Right), err
+		m, err := find(all, args[0])
+		if q.Peer = m.Peer; err != nil {
+			if q.Peer, err = findReplica(ctx, c, args[0], err); err != nil {
+				return err
+			}
+		}
+		if q.Right == 0 {
+			return usagef("--right is missing: read, write or operate")
+		}
+		if _, err := c.ChangeAccess(ctx, "set", q); err != nil {
+			return err
+		}
+		a.say("%s may %v", q.Peer, q.Right)
+		return nil
 	})
 	rightFlag(cmd, &q.Right, "what the member may do: read, write or operate")
 	cmd.Flags().Var(&span{at: &q.For}, "for", "how long an observer keeps the right, and stays a member (default: until it is removed)")
@@ -103,7 +116,7 @@ func (a *app) accessRevoke() *cobra.Command {
 	cmd := a.request(&cobra.Command{
 		Use:   "revoke NAME",
 		Short: "End an invitation or a token",
-		Long: `End an invitation or a token. The nodes that came by an invitation stay, unless --nodes removes them too.
+		Long: `End an invitation or a token. The members and replicas that came by an invitation stay, unless --nodes removes them too.
 
 A member that left, or was removed because it was away, may return for 30 days. Its id as NAME ends that, and the
 invitation by which it came.`,
@@ -117,7 +130,7 @@ invitation by which it came.`,
 		a.say("revoked %s", q.Name)
 		return nil
 	})
-	cmd.Flags().BoolVar(&q.RemoveNodes, "nodes", false, "also remove the nodes that came by the invitation")
+	cmd.Flags().BoolVar(&q.RemoveNodes, "nodes", false, "also remove the members and replicas that came by the invitation")
 	return cmd
 }
 

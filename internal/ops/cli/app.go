@@ -116,7 +116,7 @@ The exit status of every command is one of these:
 	cmd.SetFlagErrorFunc(flagError)
 	parent(cmd,
 		a.runCommand(), a.relayCommand(), a.statusCommand(), a.topCommand(), a.syncCommand(), a.peersCommand(),
-		a.membersCommand(), a.leaveCommand(), a.kvCommand(), a.tableCommand(), a.meshCommand(), a.keyCommand(),
+		a.membersCommand(), a.replicasCommand(), a.leaveCommand(), a.kvCommand(), a.tableCommand(), a.meshCommand(), a.keyCommand(),
 		a.ticketCommand(), a.accessCommand(), a.tokenCommand(), a.tuneCommand(), a.clockCommand(), a.benchCommand(),
 		a.logCommand(), a.verifyCommand(), a.backupCommand(), a.replacingLog(a.restoreCommand(), "join"),
 		a.replacingLog(a.recoverCommand()), a.configCommand(),

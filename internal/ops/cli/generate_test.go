@@ -64,7 +64,7 @@ func TestCommandsPage(t *testing.T) {
 // The first words in backquotes of a flag's help name its value. They are a noun of this list, or the name of a type.
 func TestFlagValues(t *testing.T) {
 	nouns := regexp.MustCompile(`^(|[A-Z][A-Z:/s]+|address|bytes|directory|duration|file|index|int|levels|member|` +
-		`multiaddr( or ticket)?|name|number|origin|pass|path|seconds|strings?|template|text|voter)$`)
+		`multiaddr( or ticket)?|name|number|origin|pass|path|peer|seconds|strings?|template|text|voter)$`)
 	var check func(cmd *cobra.Command)
 	check = func(cmd *cobra.Command) {
 		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {

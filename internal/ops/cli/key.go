@@ -45,10 +45,11 @@ func (a *app) keyStatus() *cobra.Command {
 	cmd := a.stream(&cobra.Command{
 		Use:   "status",
 		Short: "Show which group keys the members accept",
-		Long: `Show which group keys the members accept. Keys have short names, which do not reveal them.
+		Long: `Show which group keys the members and the replicas accept. Keys have short names, which do not reveal them.
 
 To change the key while the group runs, add the new key to the file group.key of each node, as a second line. A node reads
-the file again when it changes. When all members accept both keys, delete the old one from each file.`,
+the file again when it changes. When all accept both keys, delete the old one from each file. --wait also
+waits for the absent replicas of a restricted group.`,
 		Example: "  logmesh key new new.key\n  cat new.key >>node1/group.key\n  logmesh key status --wait node1/group.key",
 		Args:    exactArgs(),
 	}, func(ctx context.Context, c *api.Client, _ []string) error {
@@ -58,7 +59,7 @@ the file again when it changes. When all members accept both keys, delete the ol
 		}
 		return a.print(s, a.tableLines(show.Keys(s)))
 	})
-	cmd.Flags().StringVar(&wait, "wait", "", "wait until all members accept the keys in a `file`, and no others")
+	cmd.Flags().StringVar(&wait, "wait", "", "wait until all members and replicas accept the keys in a `file`, and no others")
 	return a.jsonFlag(cmd, "print JSON")
 }
 
@@ -79,12 +80,7 @@ func (a *app) keysOfMembers(ctx context.Context, c *api.Client, file string) (lo
 		if err != nil || file == "" {
 			return s, err
 		}
-		var others []string
-		for _, m := range s.Members {
-			if !slices.Equal(slices.Sorted(slices.Values(m.Keys)), slices.Sorted(slices.Values(want))) {
-				others = append(others, m.Peer.Short())
-			}
-		}
+		others := otherKeys(s, want)
 		if len(others) == 0 {
 			return s, nil
 		}
@@ -92,10 +88,35 @@ func (a *app) keysOfMembers(ctx context.Context, c *api.Client, file string) (lo
 			a.say("waiting for %s", list)
 			lastList = list
 		}
-		if !watch.Wait(ctx, time.Second) {
+		pause := time.Second
+		if len(s.Replicas) > 0 { // each request lets the servers list them all
+			pause = 3 * time.Second
+		}
+		if !watch.Wait(ctx, pause) {
 			return s, ctx.Err()
 		}
 	}
+}
+
+// otherKeys names the members and replicas that are not known to accept just the keys in want.
+func otherKeys(s logmesh.KeyStatus, want []string) (others []string) {
+	differ := func(keys []string) bool {
+		return !slices.Equal(slices.Sorted(slices.Values(keys)), slices.Sorted(slices.Values(want)))
+	}
+	for _, m := range s.Members {
+		if differ(m.Keys) {
+			others = append(others, m.Peer.Short())
+		}
+	}
+	for _, r := range s.Replicas {
+		if differ(r.Keys) {
+			others = append(others, show.SomeReplicas(r))
+		}
+	}
+	if len(s.Silent) > 0 {
+		others = append(others, "the replicas of "+codec.ShortPeers(s.Silent))
+	}
+	return others
 }
 
 // writeKeyFile makes a file with a group key that only its owner can read. It never

@@ -75,6 +75,12 @@ func (a *app) onMember(cmd *cobra.Command, do func(context.Context, *api.Client,
 	})
 }
 
+// isAmbiguous reports whether an error of find says that several members have the name.
+func isAmbiguous(err error) bool {
+	unknown, ok := errors.AsType[*logmesh.UnknownMemberError](err)
+	return ok && unknown.Ambiguous
+}
+
 // find returns the member with a name. An error lists the possible members.
 func find(all logmesh.Membership, name string) (logmesh.MemberStatus, error) {
 	m, err := all.Find(name)
@@ -104,7 +110,7 @@ transfers leadership. The leader refuses a removal that would leave too few runn
 
 The removed member still has the group key, so it can join an open group again with an empty directory. In a restricted
 group, the invitation by which it came ends, too, unless --keep-invitation is set. There PEER can also be a former
-member that may still return.
+member that may still return, or a replica. The invitation of a replica stays.
 
 ` + peerHelp,
 		Example: "  logmesh members remove 4CswRw\n  logmesh members remove 12D3KooWAfBVdmphtMFPVq3GEpcg3QMiRbrwD9mpd6D6fc4CswRw --data node1",
@@ -128,7 +134,7 @@ member that may still return.
 	return cmd
 }
 
-// removeFormer ends the permission of a former member to return. It returns unknown if name means no such member.
+// removeFormer ends the permission of a former member to return. If name means no such member, it removes a replica, or returns unknown.
 func (a *app) removeFormer(ctx context.Context, c *api.Client, name string, keepInvitation bool, unknown error) error {
 	access, err := c.Access(ctx)
 	if err != nil {
@@ -139,8 +145,11 @@ func (a *app) removeFormer(ctx context.Context, c *api.Client, name string, keep
 		all.Members = append(all.Members, logmesh.MemberStatus{Peer: r.Peer, Invitation: r.Invitation})
 	}
 	m, err := all.Find(name)
-	if err != nil {
+	if isAmbiguous(err) {
 		return unknown
+	}
+	if err != nil {
+		return a.removeReplica(ctx, c, name, unknown)
 	}
 	if keepInvitation && m.Invitation != "" {
 		return hinted(unknown, "it may return; without --keep-invitation, this command ends that, and the invitation %s", m.Invitation)

@@ -76,3 +76,13 @@ func TestReplicaUnderManager(t *testing.T) {
 	n.see(stale, time.Now())
 	require.Regexp(t, `^READY=1\nSTATUS=stale: .*\nWATCHDOG=1$`, sent)
 }
+
+// A change of the key waits for replicas with other keys, for absent ones, and for servers that do not list theirs.
+func TestOtherKeys(t *testing.T) {
+	s := logmesh.KeyStatus{Silent: []logmesh.PeerID{"server"}, Replicas: []status.ReplicaKeys{
+		{Keys: []string{"new", "old"}, Count: 9000, Examples: []logmesh.PeerID{"a"}},
+		{Keys: []string{"old"}, Count: 1000, Examples: []logmesh.PeerID{"b"}},
+		{Count: 1, Examples: []logmesh.PeerID{"c"}},
+	}}
+	require.Equal(t, []string{"1,000 replicas (b, …)", "1 replica (c)", "the replicas of server"}, otherKeys(s, []string{"old", "new"}))
+}

@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/collections"
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/api/apitest"
@@ -143,6 +144,7 @@ func fakeNode(ts *testscript.TestScript, neg bool, args []string) {
 			slices.SortFunc(services, func(a, b status.MeshService) int { return strings.Compare(a.Name, b.Name) })
 			return services
 		},
+		Fleet: fakeFleet(st),
 		Store: store, Tables: bank(ts), Members: members, Status: func() logmesh.Status { return st }, Syncs: seen.syncs, Peers: seen.peers, Boot: "fake", Prefix: "/logmesh",
 		SetServeRate: func(r int64) {
 			data, _ := json.Marshal(r)
@@ -154,6 +156,24 @@ func fakeNode(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(os.MkdirAll(ts.MkAbs(args[0]), 0o755))
 	ts.Check(writeNodeFile(ts.MkAbs(args[0]), api.NodeFile{API: l.Addr().String(), PID: os.Getpid()}))
 	ts.Setenv("API", l.Addr().String())
+}
+
+// fakeFleet returns as many replicas as a status counts. Their names end with their numbers. The last one is absent.
+func fakeFleet(st logmesh.Status) *apitest.Fleet {
+	r := logmesh.Replicas{Committed: 20_000, Versions: map[string]int{}, List: []logmesh.ReplicaStatus{}}
+	if st.Feed == nil {
+		return &apitest.Fleet{Now: r}
+	}
+	r.Connected, r.Stale, r.Lag, r.Absent = st.Feed.Replicas, st.Feed.Stale, st.Feed.Lag, 1
+	for i := range r.Connected + 1 {
+		s := logmesh.ReplicaStatus{Peer: codec.PeerID(fmt.Sprintf("12D3KooW%044d", i)), Right: logmesh.RightRead, Invitation: "shops"}
+		if i < r.Connected {
+			s.Parent, s.Applied, s.Lag, s.Stale, s.Version = st.Peer, codec.Index(10_000+i), r.Lag/time.Duration(i+1), i < r.Stale, fmt.Sprint("logmesh/v1.", i%5)
+			r.Versions[s.Version]++
+		}
+		r.List = append(r.List, s)
+	}
+	return &apitest.Fleet{Now: r}
 }
 
 // bank returns a group with a table of an application.

@@ -22,6 +22,7 @@ type fake struct {
 	mu      sync.Mutex
 	now     api.Picture
 	last    []logmesh.SyncStatus
+	fleet   logmesh.Replicas
 	events  []event
 	token   string        // asked for, if it is not empty
 	changed chan struct{} // closed at each change
@@ -33,7 +34,7 @@ type fake struct {
 type event struct{ Type, Text string }
 
 func newFake(t *testing.T, p api.Picture) *fake {
-	f := &fake{now: p, changed: make(chan struct{})}
+	f := &fake{now: p, changed: make(chan struct{}), fleet: logmesh.Replicas{List: []logmesh.ReplicaStatus{}}}
 	mux := http.NewServeMux()
 	page := web.New()
 	mux.Handle("/", page)
@@ -41,6 +42,11 @@ func newFake(t *testing.T, p api.Picture) *fake {
 	mux.HandleFunc("/v1/live", f.live)
 	mux.HandleFunc("/v1/events", f.eventStream)
 	mux.HandleFunc("/v1/sync", f.sync)
+	mux.HandleFunc("/v1/replicas", func(w http.ResponseWriter, _ *http.Request) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		_ = json.NewEncoder(w).Encode(f.fleet)
+	})
 	mux.HandleFunc("/v1/tables", tables)
 	mux.HandleFunc("/v1/rows", rows)
 	f.Server = httptest.NewServer(f.guard(mux))

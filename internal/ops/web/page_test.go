@@ -50,6 +50,7 @@ func TestPage(t *testing.T) {
 		{"QuietNode", testQuietNode, true},
 		{"Token", testToken, false},
 		{"Rights", testRights, false},
+		{"Replicas", testReplicas, false},
 		{"Paths", testPaths, false},
 		{"Theme", testTheme, false},
 		{"Still", testStill, false},

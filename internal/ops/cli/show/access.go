@@ -1,6 +1,7 @@
 package show
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -38,6 +39,9 @@ func Access(a logmesh.Access) *Table {
 		if i.OldKey {
 			key += " (old)"
 		}
+		if i.Replica {
+			of += " replicas"
+		}
 		t.Add("invitation", i.Name, i.Right.String(), moment(i.Until), "", fmt.Sprintf("%d of %s", i.Used, of), "", key)
 	}
 	for _, k := range a.Tokens {
@@ -62,7 +66,7 @@ func moment(t time.Time) string {
 	return t.UTC().Format("2006-01-02 15:04:05Z")
 }
 
-// Keys returns the table of members with the group keys that they accept.
+// Keys returns the table of members and replicas with the group keys that they accept.
 func Keys(s logmesh.KeyStatus) *Table {
 	t := &Table{Columns: []Column{{Head: "MEMBER"}, {Head: "ACCEPTS"}}}
 	for _, m := range s.Members {
@@ -74,6 +78,12 @@ func Keys(s logmesh.KeyStatus) *Table {
 		default:
 			t.Add(m.Peer.Short(), strings.Join(m.Keys, ", "))
 		}
+	}
+	for _, r := range s.Replicas {
+		t.Add(SomeReplicas(r), cmp.Or(strings.Join(r.Keys, ", "), "away: not known"))
+	}
+	for _, server := range s.Silent {
+		t.Add("replicas of "+server.Short(), "not known: that server does not answer")
 	}
 	return t
 }

@@ -8,6 +8,7 @@ import { byteRate, bytes, count, duration, nothing, percent, rate, short, since 
 import * as help from './help.js';
 import { meet } from './identity.js';
 import { Links } from './links.js';
+import * as replicas from './replicas.js';
 import './rows.js';
 import { Stream, get, onToken, token } from './stream.js';
 import * as tables from './tables.js';
@@ -59,11 +60,15 @@ function showHero({ status, sync }) {
   const part = key === 'catching-up' && sync ? fraction(sync) : status.replay && status.replay.of > 0 ? status.replay.index / status.replay.of : 1;
   $('phase-mark').style.setProperty('--part', String(part));
   const lag = status.committed - status.applied;
-  const mine = status.members.find((m) => m.self);
+  const { replica } = status;
+  const mine = replica ?? status.members.find((m) => m.self);
   figures($('figures'), [
     ['Role', status.role, mine?.right ? `may ${mine.right}` : ''],
     ['Leader', status.leader ? (status.leader === status.peer ? 'this node' : short(status.leader)) : status.term > 0 ? 'none' : nothing, ''],
-    ['Term', status.term > 0 ? count(status.term) : nothing, ''],
+    ...(replica ? [
+      ['Parent', replica.parent ? short(replica.parent) : 'none', ''],
+      ['Lag', replica.heads > 0 ? duration(status.lag_ns ?? 0) : nothing, `stale above ${duration(replica.max_lag_ns)}`],
+    ] : [['Term', status.term > 0 ? count(status.term) : nothing, '']]),
     ['Committed', count(status.committed), rate(status.commit_per_s ?? NaN)],
     ['Applied', count(status.applied), lag > 0 ? `${count(lag)} behind` : 'all'],
     ['Blocks', count(status.blocks), bytes(status.disk_bytes) + (status.begin > 0 ? `, from index ${count(status.begin + 1)}` : ' on disk')],
@@ -162,6 +167,7 @@ function showMembers({ status, peers, sync }) {
   const served = (peers ?? []).filter((p) => p.circuits > 0).length;
   const relays = served > 0 ? `; this node relays for ${count(served)} peers` : '';
   text($('members-sub'), status.members.length === 0 ? `who belongs to the group is not known here yet; ${count(here)} connected`
+    : status.replica ? 'a replica is no member, and needs a link to its parent only'
     : `${count(here)} of ${count(status.members.length)} connected; the group wants ${count(status.target)} ${status.target === 1 ? 'voter' : 'voters'}${relays}`);
 }
 
@@ -188,6 +194,7 @@ function show() {
   showAlerts(status.alerts ?? [], now);
   showSync(picture, now);
   showMembers(picture);
+  replicas.see(status);
   $('mesh-card').hidden = !picture.mesh?.length;
   tables.mesh($('mesh'), picture.mesh ?? []);
   tell(`${stateOf(status)[1]}${status.phase === 'catching up' && picture.sync ? `, ${Math.floor(10 * fraction(picture.sync)) * 10} percent` : ''}`);

@@ -5,6 +5,7 @@ import { count, short } from './format.js';
 /** stateOf is the phase as the page shows it: one key for the style, and words. */
 export function stateOf(status) {
   if (status.error) return ['stopped', 'stopped', status.error];
+  if (status.replica?.loaded && status.replica.stale && !status.sync) return ['stale', 'stale', ['local reads go on', status.detail].filter(Boolean).join('; ')];
   if (status.phase === 'online' && status.no_quorum) {
     const q = status.no_quorum;
     return ['no-quorum', 'no quorum', `${q.reachable} of ${q.voters} voters are reachable: writes and strong reads wait. Missing: ${(q.missing ?? []).map((p) => `…\u2060${short(p).slice(1)}`).join(', ')}`];
@@ -19,6 +20,7 @@ export function role(status) {
   const all = status.members.length;
   if (all === 0) return status.phase === 'catching up' ? `fetching blocks from ${count(status.sync?.peers.length ?? 0)} peers` : '';
   const group = `${count(voters)} ${voters === 1 ? 'voter' : 'voters'} among ${count(all)} ${all === 1 ? 'member' : 'members'}`;
+  if (status.replica) return `replica of a group with ${group}`;
   return status.role === 'none' ? `no member yet of a group with ${group}` : `${status.role} in a group with ${group}`;
 }
 
