@@ -103,18 +103,18 @@ func TestKubernetesVoters(t *testing.T) {
 	}
 }
 
-func TestKubernetesObservers(t *testing.T) {
+func TestKubernetesReplicas(t *testing.T) {
 	voters := pod(t, resources(t, "voters.yaml")["StatefulSet"], "logmesh-0")
-	a := pod(t, resources(t, "observers.yaml")["Deployment"], "x")
+	a := pod(t, resources(t, "replicas.yaml")["Deployment"], "x")
 	require.True(t, a.flags.member.Ephemeral)
 	require.False(t, a.flags.member.Found)
-	require.Equal(t, "observer", a.flags.role)
+	require.Equal(t, "replica", a.flags.role)
 	require.Equal(t, voters.flags.join, a.flags.join)
 }
 
 // The pods have what the standard "restricted" of pod security demands.
 func TestKubernetesRestricted(t *testing.T) {
-	for _, r := range []resource{resources(t, "voters.yaml")["StatefulSet"], resources(t, "observers.yaml")["Deployment"]} {
+	for _, r := range []resource{resources(t, "voters.yaml")["StatefulSet"], resources(t, "replicas.yaml")["Deployment"]} {
 		pod := r.Spec.Template.Spec
 		require.True(t, pod.Security.NonRoot)
 		require.NotZero(t, pod.Security.User)

@@ -1,13 +1,13 @@
-# Any number of nodes that read the data of the group in voters.yaml, for programs beside them. They never vote, so the
-# Deployment can scale up and down all day.
+# Replicas of the group in voters.yaml, for programs beside them. They are no members, so the Deployment can scale up and
+# down all day, and nobody dials its pods. See docs/replicas.md.
 apiVersion: apps/v1
 kind: Deployment
-metadata: {name: logmesh-observers}
+metadata: {name: logmesh-replicas}
 spec:
   replicas: 2
-  selector: {matchLabels: {app: logmesh-observers}}
+  selector: {matchLabels: {app: logmesh-replicas}}
   template:
-    metadata: {labels: {app: logmesh-observers}}
+    metadata: {labels: {app: logmesh-replicas}}
     spec:
       securityContext: {runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
       containers:
@@ -17,12 +17,10 @@ spec:
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}, readOnlyRootFilesystem: true}
           env:
             - {name: LOGMESH_GROUP_KEY, value: /etc/logmesh/group.key}
-            - {name: LOGMESH_LISTEN, value: /ip4/0.0.0.0/tcp/4001}
-            - {name: LOGMESH_ROLE, value: observer}
-            - {name: LOGMESH_EPHEMERAL, value: "true"} # a pod that ends without a word is removed after ten minutes
+            - {name: LOGMESH_ROLE, value: replica}
+            - {name: LOGMESH_EPHEMERAL, value: "true"} # a restricted group keeps no record of the pod
             - name: LOGMESH_JOIN
               value: /dns4/logmesh-0.logmesh/tcp/4001,/dns4/logmesh-1.logmesh/tcp/4001,/dns4/logmesh-2.logmesh/tcp/4001
-          lifecycle: {preStop: {exec: {command: [/logmesh, leave]}}} # the others leave at once
           readinessProbe: {exec: {command: [/logmesh, status, --ready]}, periodSeconds: 5, timeoutSeconds: 5}
           livenessProbe: {exec: {command: [/logmesh, status, --format, "{{.Phase}}"]}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 30}
           resources: {requests: {memory: 256Mi}, limits: {memory: 512Mi}}
