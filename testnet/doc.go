@@ -3,6 +3,7 @@
 //
 //	up.sh, status.sh, kill-node.sh, add-node.sh, down.sh
 //	               a network that runs until it is stopped
+//	write.sh       shows when a write reaches each node and replica of that network
 //	quickstart.sh  loads files into a group, lets an empty node catch up, and compares
 //	chaos.sh       runs TestChaos for some minutes
 //	links.sh       measures groups on far and slow links, with package links

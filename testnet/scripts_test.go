@@ -77,6 +77,26 @@ func TestScripts(t *testing.T) {
 	require.NotContains(t, string(processes), s.dir)
 }
 
+// A network gets replicas, and a write reaches them all. They return as replicas, and new members come after them.
+func TestScriptsReplicas(t *testing.T) {
+	t.Parallel()
+	s := newScripts(t)
+	out := s.run(0, "up.sh", "1", "--feeders", "1", "--replicas", "2", "--program", built.Program(t))
+	require.Regexp(t, `(?m)^2 +online +feeder .*\n3 +online +replica .*\n4 +online +replica `, out)
+	require.Contains(t, out, "all have the digest")
+	out = s.run(0, "write.sh")
+	require.Regexp(t, `(?m)^2 +feeder +1 +[0-9.]+ ms$`, out)
+	require.Contains(t, out, "it reached 4 of 4 nodes")
+
+	require.Contains(t, s.run(0, "kill-node.sh", "1", "2"), "node 2 is killed")
+	require.Contains(t, s.run(1, "write.sh"), "no node runs that is a member")
+	out = s.run(0, "up.sh", "2", "--replicas", "2")
+	require.Regexp(t, `(?m)^2 +online +feeder .*\n.*\n.*\n5 +online +standby `, out)
+	require.Contains(t, s.run(0, "write.sh"), "it reached 5 of 5 nodes")
+	require.Contains(t, s.run(0, "down.sh"), "5 nodes stopped")
+	require.NoDirExists(t, s.dir)
+}
+
 // Files that are not of a network stay.
 func TestScriptsOtherFiles(t *testing.T) {
 	t.Parallel()

@@ -38,6 +38,7 @@ const (
 //	nat            the kinds of its routers, if it has some
 //	nodeN          the data of node N, from 1
 //	nodeN.log      the output of all its runs
+//	nodeN.kind     feeder or leaf, if the node is a replica
 type local struct {
 	dir      string
 	internet *internet.Internet // nil: not opened yet
@@ -163,7 +164,8 @@ func (l *local) processes() map[int]int {
 
 func (l *local) node(n int) *network.Node {
 	dir := l.path(fmt.Sprint("node", n))
-	return &network.Node{Program: l.path("logmesh"), Dir: dir, Log: dir + ".log", Flags: []string{"--group-key", l.path("group.key")}, Detached: true}
+	flags := append([]string{"--group-key", l.path("group.key")}, kindFlags[l.kind(n)]...)
+	return &network.Node{Program: l.path("logmesh"), Dir: dir, Log: dir + ".log", Flags: flags, Detached: true}
 }
 
 // running returns the nodes that run and are ready, by number.
@@ -177,9 +179,9 @@ func (l *local) running() map[int]*network.Node {
 	return all
 }
 
-// up starts nodes until count of them run. 0 means as many as there are, or 5.
+// up starts members until count of them run. 0 means as many as there are, or 5.
 func (l *local) up(ctx context.Context, count, voters int, flags []string) error {
-	have := l.numbers()
+	have := l.ofKind(member)
 	switch {
 	case count == 0 && len(have) == 0:
 		count = 5
@@ -188,7 +190,7 @@ func (l *local) up(ctx context.Context, count, voters int, flags []string) error
 	case count < len(have):
 		return fmt.Errorf("the network has %d nodes, not %d; testnet/kill-node.sh kills one", len(have), count)
 	}
-	if len(l.processes()) == 0 {
+	if running := l.processes(); !slices.ContainsFunc(have, func(n int) bool { return running[n] != 0 }) {
 		if voters == 0 {
 			voters = 1
 			if count >= 3 {
@@ -205,11 +207,11 @@ func (l *local) up(ctx context.Context, count, voters int, flags []string) error
 			return err
 		}
 	}
-	var more []int
-	for n := range count {
-		more = append(more, n+1)
+	have = l.ofKind(member) // with the founder
+	for next := len(l.numbers()) + 1; len(have) < count; next++ {
+		have = append(have, next)
 	}
-	return l.join(ctx, more, flags)
+	return l.join(ctx, have, flags)
 }
 
 // add starts node n, or a new one if n is 0, and returns its number.
@@ -227,8 +229,10 @@ func (l *local) join(ctx context.Context, numbers []int, flags []string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, onlineWithin, fmt.Errorf("not within %v", onlineWithin))
 	defer cancel()
 	running := l.running()
-	if len(running) == 0 {
-		return errors.New("no node runs; testnet/up.sh starts them")
+	members := maps.Clone(running)
+	maps.DeleteFunc(members, func(n int, _ *network.Node) bool { return l.kind(n) != member })
+	if len(members) == 0 {
+		return errors.New("no node runs that is a member; testnet/up.sh starts them")
 	}
 	if l.routers() != "" && running[1] == nil && numbers[0] != 1 {
 		return errors.New("a home cannot reach the others while the server is stopped; 'testnet/add-node.sh 1' starts it")
@@ -244,7 +248,7 @@ func (l *local) join(ctx context.Context, numbers []int, flags []string) error {
 		}
 		stopped = append(stopped, node)
 	}
-	return network.Join(ctx, lowest(running), stopped, flags...)
+	return network.Join(ctx, lowest(members), stopped, flags...)
 }
 
 // lowest returns the node with the lowest number. With routers, that is the server.
@@ -276,7 +280,7 @@ func (l *local) status(ctx context.Context, out io.Writer) error {
 			}
 		}
 		_, _ = fmt.Fprintf(t, "%d\t%s\t%s\t%d\t%.12s\t%d\t%s\t%s\n",
-			n, st.Phase, st.Role, st.Applied, st.Digest, node.Ready().PID, page(node), strings.Join(alerts, ", "))
+			n, st.Phase, l.role(n, st), st.Applied, st.Digest, node.Ready().PID, page(node), strings.Join(alerts, ", "))
 		if network.Online(st) {
 			online++
 			if faults == 0 {
@@ -352,7 +356,7 @@ func (l *local) end(signal syscall.Signal, numbers ...int) int {
 func (l *local) remove() error {
 	paths := []string{l.path("logmesh"), l.path("logmesh.toml"), l.path("group.key"), l.path("lock"), l.path("nat")}
 	for _, n := range l.numbers() {
-		paths = append(paths, l.node(n).Dir, l.node(n).Log)
+		paths = append(paths, l.node(n).Dir, l.node(n).Log, l.kindFile(n))
 	}
 	for _, path := range paths {
 		if err := os.RemoveAll(path); err != nil {

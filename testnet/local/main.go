@@ -46,7 +46,7 @@ func root() *cobra.Command {
 	cmd.SetOut(os.Stdout)
 	cmd.PersistentFlags().StringVar(&source, "source", ".", "build the node from this `checkout`")
 	l := &local{}
-	for _, c := range []*cobra.Command{l.upCommand(), l.addCommand(), l.statusCommand(), l.killCommand(), l.downCommand()} {
+	for _, c := range []*cobra.Command{l.upCommand(), l.addCommand(), l.statusCommand(), l.writeCommand(), l.killCommand(), l.downCommand()} {
 		c.Flags().StringVar(&l.dir, "dir", defaultDir(), "`directory` of the network; LOGMESH_TESTNET names another default")
 		cmd.AddCommand(c)
 	}
@@ -88,7 +88,7 @@ func programFlag(cmd *cobra.Command, to *string) {
 }
 
 func (l *local) upCommand() *cobra.Command {
-	var voters int
+	var voters, feeders, leaves int
 	var program, routers string
 	cmd := &cobra.Command{
 		Use:   "up [N] [-- FLAGS…]",
@@ -96,6 +96,9 @@ func (l *local) upCommand() *cobra.Command {
 		Long: `Start a network of N nodes (default: 5) and wait until all are online with one digest. The nodes
 of an existing network keep their data. Those that are stopped start again, and missing ones are
 added. FLAGS are more flags of "logmesh run" for the nodes that start.
+
+--feeders and --replicas add that many replicas, unless the network has them. They get the next
+numbers. testnet/write.sh shows how a write reaches them.
 
 With --nat, the nodes run in network namespaces that have no link to this machine's network, and
 the paths between them are shown. Commands reach such a node with --data, as root.`,
@@ -113,6 +116,9 @@ the paths between them are shown. Commands reach such a node with --data, as roo
 			if err := l.up(cmd.Context(), count, voters, flags); err != nil {
 				return err
 			}
+			if err := l.upReplicas(cmd.Context(), feeders, leaves, flags); err != nil {
+				return err
+			}
 			l.settle(cmd.Context())
 			if err := l.status(cmd.Context(), cmd.OutOrStdout()); err != nil && !errors.Is(err, errFailed) {
 				return err // alerts may be left from before the start
@@ -125,6 +131,8 @@ the paths between them are shown. Commands reach such a node with --data, as roo
 	programFlag(cmd, &program)
 	natFlag(cmd, &routers)
 	cmd.Flags().IntVar(&voters, "voters", 0, "how many nodes vote (default: 3, or 1 of less than 3)")
+	cmd.Flags().IntVar(&leaves, "replicas", 0, "how many replicas follow the group, beside the feeders")
+	cmd.Flags().IntVar(&feeders, "feeders", 0, "how many replicas feed the others")
 	return cmd
 }
 
@@ -231,10 +239,13 @@ func numberAndFlags(cmd *cobra.Command, args []string) (n int, flags []string, e
 	return n, flags, err
 }
 
+// maxNodes is the greatest number of a node.
+const maxNodes = 999
+
 func number(text string) (int, error) {
 	n, err := strconv.Atoi(text)
-	if err != nil || n < 1 || n > 99 {
-		return 0, fmt.Errorf("%q is no number from 1 to 99", text)
+	if err != nil || n < 1 || n > maxNodes {
+		return 0, fmt.Errorf("%q is no number from 1 to %d", text, maxNodes)
 	}
 	return n, nil
 }

@@ -142,7 +142,9 @@ func (l *local) paths(ctx context.Context) (all []path, numbers map[codec.PeerID
 			if at := slices.IndexFunc(peers, func(s logmesh.PeerStatus) bool { return string(s.Peer) == running[to].Ready().ID }); at >= 0 {
 				p.PeerStatus = peers[at]
 			}
-			all = append(all, p)
+			if p.Peer != "" || l.kind(from) == member && l.kind(to) == member { // a replica needs only its parent
+				all = append(all, p)
+			}
 		}
 	}
 	return all, numbers
