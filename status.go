@@ -151,12 +151,15 @@ func (g *Group) Syncs(cells int) []SyncStatus {
 	return g.actors.Syncs(cells)
 }
 
-// Peers returns the connected peers, sorted by id.
+// Peers returns the connected peers, sorted by id, without the replicas that this node feeds.
 func (g *Group) Peers() []PeerStatus {
 	s, peers := g.actors.Status(), g.node.net.Peers()
 	for i := range peers {
 		p := &peers[i]
 		p.Bonded, p.Role = slices.Contains(s.Bonds, p.Peer), "none"
+		if s.Replica != nil && s.Replica.Parent == p.Peer { // a parent that is no member is a feeder
+			p.Role = status.RoleReplica
+		}
 		for _, m := range s.Members {
 			if m.Peer == p.Peer {
 				p.Role = m.Role.String()

@@ -15,7 +15,7 @@ type PeerStatus struct {
 	Bonded    bool          `json:"bonded"`    // it proved the group key
 	RTT       time.Duration `json:"rtt_ns"`    // round trip; 0: unknown
 	Streams   int           `json:"streams"`
-	Role      string        `json:"role"`     // in the group: voter, standby, observer, or none
+	Role      string        `json:"role"`     // in the group: voter, standby, observer, replica, or none
 	Version   string        `json:"version"`  // the program that it claims to run, as in logmesh/1.2.3; empty: unknown
 	BytesIn   uint64        `json:"bytes_in"` // over its streams, since it connected
 	BytesOut  uint64        `json:"bytes_out"`

@@ -266,7 +266,14 @@ the table say why hole punching failed, and for which peers this node relays.`,
 		if err != nil {
 			return err
 		}
-		return a.print(api.Peers{Peers: peers, Unreachable: st.Unreachable}, a.peerLines(show.MarkRelays(peers, st.Reach), st.Unreachable))
+		lines := a.peerLines(show.MarkRelays(peers, st.Reach), st.Unreachable)
+		if st.Feed != nil && st.Feed.Children > 0 {
+			if len(peers) == 0 {
+				lines = lines[1:] // it says that nobody is connected
+			}
+			lines = append(lines, "this node feeds "+show.Plural(st.Feed.Children, "replica")+": `logmesh replicas` shows them")
+		}
+		return a.print(api.Peers{Peers: peers, Unreachable: st.Unreachable}, lines)
 	})
 	return a.jsonFlag(cmd, "print JSON")
 }

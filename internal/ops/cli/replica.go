@@ -45,14 +45,16 @@ func (a *app) planReplicas(p *plan) (err error) {
 		}
 		return err
 	}
-	refuse := func(name string, set bool) {
+	refuse := func(name string, set bool, hint string) {
 		if set {
-			err = errors.Join(err, hinted(usagef("%v is not for a replica", t.Lookup(name).Origin), "a replica finds its group with --join"))
+			err = errors.Join(err, hinted(usagef("%v is not for a replica", t.Lookup(name).Origin), "%s", hint))
 		}
 	}
-	refuse("found", p.group.Found)
-	refuse("mdns", p.node.MDNS)
-	refuse("dht", len(p.flags.dht) > 0)
+	const join = "a replica finds its group with --join"
+	refuse("found", p.group.Found, join)
+	refuse("mdns", p.node.MDNS, join)
+	refuse("dht", len(p.flags.dht) > 0, join)
+	refuse("backup-dir", p.group.Backups.Dir != "", "let a server write the backups")
 	if p.group.Feed > 0 && len(p.node.Listen) == 0 {
 		p.node.Listen = []string{"/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/udp/0/quic-v1"}
 		p.lastPorts = samePlaces(p.node.Listen, datadir.Listened(p.node.Data))

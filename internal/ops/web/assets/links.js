@@ -68,7 +68,7 @@ function setEdge(e, from, to, link) {
   const inside = link?.in_per_s ?? 0;
   const outside = link?.out_per_s ?? 0;
   const busy = Math.max(inside, outside) >= flows;
-  attr(line, 'class', link?.relay ? 'edge relayed' : link || to.connected || to.distant ? 'edge' : 'edge cut');
+  attr(line, 'class', link?.relay ? 'edge relayed' : link || to.connected ? 'edge' : to.distant ? 'edge needless' : 'edge cut');
   attr(flow, 'class', !busy ? 'flow idle' : inside >= outside ? 'flow' : 'flow out');
   attr(flow, 'data-hue', hue(to.peer));
   const at = 0.4; // of the way, so that labels near this node do not meet
