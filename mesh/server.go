@@ -119,6 +119,7 @@ func (s *server) accept(p Peer, c io.ReadWriteCloser) {
 			}
 			end(c, endBusy, reason)
 			s.shared.count(s.service, func(c *status.MeshCounts) { c.Refused++ })
+			s.setIdle(c)
 			timeout.Reset(serverIdle)
 			_, err = r.Peek(1)
 			continue
@@ -175,6 +176,12 @@ func (s *server) free() {
 	s.running--
 }
 
+func (s *server) setIdle(c io.ReadWriteCloser) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.idle[c] = true
+}
+
 func (s *server) forget(c io.ReadWriteCloser) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -215,9 +222,7 @@ func (s *server) run(ctx context.Context, c io.ReadWriteCloser, open frame, over
 			outcome = endMistyped
 		}
 		_ = write(c, appendFrame(last, frameEnd, outcome, value.EncodeError(err))) // if it fails, the caller is gone
-		s.mu.Lock()
-		s.idle[c] = true
-		s.mu.Unlock()
+		s.setIdle(c)
 	}()
 	err = s.guard(ctx, open.body, func(result []byte, isLast bool) error {
 		b := appendFrame(last, frameItem, n, result)

@@ -234,6 +234,16 @@ func (cs *children) end(p peer.ID, b *bond) {
 	}
 }
 
+// evict ends what is left of a peer's time as a replica, because it returns as a member.
+func (cs *children) evict(p peer.ID) {
+	cs.end(p, nil)
+	for _, c := range cs.g.net.host.Network().ConnsToPeer(p) {
+		if scopeOf(c).moved() {
+			_ = c.Close()
+		}
+	}
+}
+
 // endAll ends the bonds with a property.
 func (cs *children) endAll(has func(*bond) bool) {
 	cs.mu.Lock()
@@ -262,7 +272,7 @@ func (cs *children) guard(b *bond, s network.Stream, right codec.Right) (stop fu
 		for sleep(ctx, rightEvery) {
 			now, _ := cs.g.rightOf(b.name)
 			if now < right {
-				_ = s.ResetWithError(codeNoRight)
+				_ = s.Reset() // codeNoRight would say that nothing has run
 				return
 			}
 			right = now

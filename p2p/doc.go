@@ -63,6 +63,13 @@
 // Replaced lists the members whose processes have ended for certain. replaced.go explains how a
 // voter finds out.
 //
+// # Replicas
+//
+// A node with Config.Replica has no gossip, keepers, relays or regular pings. It dials and bonds when a request needs it
+// (parents.go), at the addresses that it was told (contacts.go) or has found (rediscover.go). Its bonds are no links, so the
+// Handler does not hear of them: the FeedHandler of the other end does (children.go). There the connection leaves the limits of
+// members and strangers (resources.go). Both ends close it when it is unused (idle.go).
+//
 // # Order, blocking, shutdown
 //
 // One goroutine for each group calls Bonded and Unbonded, in order. The Handler gets a

@@ -168,7 +168,7 @@ func (g *Group) heardCount() int {
 func (g *Group) establish(p peer.ID, nonce codec.Hash, proof codec.Proof, key codec.Hash) bool {
 	theirs, log := incarnation(nonce[:16]), proof.Log
 	right, _ := g.rightOf(encodePeer(p))
-	g.children.end(p, nil) // it has been a replica
+	g.children.evict(p)
 	g.mu.Lock()
 	if g.closed || !g.accepts(key) { // SetKeys may have replaced it meanwhile
 		g.mu.Unlock()

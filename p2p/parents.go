@@ -186,7 +186,7 @@ func (ps *parents) proveKeys(p peer.ID) (err error) {
 	}
 	switch {
 	case err == nil:
-	case errors.Is(err, msmux.ErrNotSupported[protocol.ID]{}):
+	case errors.Is(err, msmux.ErrNotSupported[protocol.ID]{}), remoteCode(err) == network.StreamProtocolNegotiationFailed:
 		return errNoReplicas
 	case remoteCode(err) != 0 && codeErrors[remoteCode(err)] != nil:
 		return codeErrors[remoteCode(err)]

@@ -103,6 +103,12 @@ func (s *connScope) move(p peer.ID) error {
 	return nil
 }
 
+func (s *connScope) moved() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.replica != ""
+}
+
 // refund takes the connection out of the rate of its address.
 func (s *connScope) refund() { s.refunded.Do(func() { s.resources.rates.add(s.ip, 1) }) }
 
