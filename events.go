@@ -113,7 +113,7 @@ func (g *Group) recordEvents(n any) {
 	case follower.ParentIs:
 		g.events.add(parentEvent(n.Peer))
 	case follower.LogEnded:
-		g.succession.logEnded(n.Next)
+		g.succession.OnNews(n)
 	case coordinator.SyncBegan:
 		g.events.add(Event{
 			Type: status.EventSyncStarted, Session: n.Session,

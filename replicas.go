@@ -9,9 +9,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/logmesh/logmesh/actors"
+	"github.com/logmesh/logmesh/actors/follower"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/access"
+	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/state"
+	"github.com/logmesh/logmesh/internal/engine/version"
 	"github.com/logmesh/logmesh/machine"
 	"github.com/logmesh/logmesh/status"
 )
@@ -231,4 +235,54 @@ func countReplicas(n int) string {
 		return "1 replica"
 	}
 	return fmt.Sprintf("%d replicas", n)
+}
+
+// checkKind makes sure that a member does not open the directory of a replica, nor a replica that of a member, whose log may
+// end with entries that were never committed. It reports whether the directory must be opened again.
+func (g *Group) checkKind() (again bool, err error) {
+	dir, l := g.dir(), g.member.Ledger
+	is, _ := groupdir.IsReplica(dir)
+	switch {
+	case dir == "" || is == g.node.cfg.Replica:
+		return false, nil
+	case is:
+		return false, fmt.Errorf("group %q: %s is the directory of a replica. Start the node as one (Replica, --role replica), or move it aside", g.cfg.Name, dir)
+	case g.logIsEmpty():
+		return false, groupdir.SetReplica(dir, false)
+	case l.Removed() == 0:
+		return false, fmt.Errorf("group %q: %s is the directory of a member. Let the member leave the group first (Leave, `logmesh leave`), or move it aside", g.cfg.Name, dir)
+	}
+	if err := g.member.Close(); err != nil {
+		return false, err
+	}
+	return true, groupdir.SetAside(dir) // its rows spare the replica most of the state
+}
+
+// replicaOptions returns the options of a replica in a directory, or nil on a member.
+func (g *Group) replicaOptions(dir string) *follower.Options {
+	if !g.node.cfg.Replica {
+		return nil
+	}
+	program := codec.Printable(version.String())
+	o := &follower.Options{MaxLag: g.cfg.MaxLag, Program: program[:min(len(program), codec.MaxProgram)], SetLoaded: func() error { return nil }}
+	if dir != "" {
+		_, o.Loaded = groupdir.IsReplica(dir)
+		o.SetLoaded = func() error { return groupdir.SetReplica(dir, true) }
+	}
+	return o
+}
+
+// newSuccession returns what brings a replica to the group's next log. On a member it only waits for the end of the actors.
+func (g *Group) newSuccession() *actors.Succession {
+	return actors.NewSuccession(actors.SuccessionConfig{
+		Dir: g.dir(),
+		Open: func(dir string) (*groupdir.Member, error) {
+			return groupdir.Open(g.ledgerOptions(context.Background(), dir))
+		},
+		Config: func(m *groupdir.Member, dir string) actors.Config {
+			cfg := g.actorsConfig(m)
+			cfg.Replica = g.replicaOptions(dir)
+			return cfg
+		},
+	})
 }

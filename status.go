@@ -70,7 +70,10 @@ func (g *Group) statusAndProblems() (Status, alerts.Seen) {
 			s.Members[i].RTT = g.node.net.RTT(m.Peer)
 		}
 	}
-	if g.succession.describe(&s); len(s.Bonds) == 0 && (s.Replica == nil || s.Log.IsZero() && len(s.Unreachable) > 0) && (s.Phase == PhaseJoining || s.Phase == PhaseRepairing) {
+	if next := g.succession.Next(); next != nil && s.Detail != "" {
+		s.Detail += "; its copy of the next log is " + phaseText(next.Status())
+	}
+	if len(s.Bonds) == 0 && (s.Replica == nil || s.Log.IsZero() && (len(s.Unreachable) > 0 || !g.knowsPeer())) && (s.Phase == PhaseJoining || s.Phase == PhaseRepairing) {
 		s.Detail = strings.TrimPrefix(s.Detail+"; "+g.whyNoBond(s), "; ")
 	}
 	s.Compared, s.Backups = g.compared.Load(), g.backups.Status()
@@ -125,6 +128,11 @@ func (g *Group) whyNoBond(s Status) string {
 		}
 	}
 	return "no peer of the group answers yet"
+}
+
+// knowsPeer reports whether the id of a configured peer is known.
+func (g *Group) knowsPeer() bool {
+	return slices.ContainsFunc(g.net.Configured(), func(c p2p.ConfiguredPeer) bool { return c.Peer != "" })
 }
 
 // whyNotFound says why the DHT has led to no member.

@@ -24,9 +24,9 @@ const (
 	followerPeer = codec.PeerID("follower")
 )
 
-// follower is a member without entries that answers heartbeats. It ignores each
+// raftFollower is a member without entries that answers heartbeats. It ignores each
 // MsgSnap, as if it had lost it.
-type follower struct {
+type raftFollower struct {
 	leader *lone
 	silent bool // it does not answer
 
@@ -36,14 +36,14 @@ type follower struct {
 }
 
 // follow starts a leader with a horizon of one block that has sealed some blocks.
-func follow(t *testing.T) *follower {
+func follow(t *testing.T) *raftFollower {
 	t.Helper()
 	l, err := ledger.Open(ledger.Options{
 		Memory: true, Group: actortest.Group, Peer: actortest.Self, Salt: [16]byte{1}, Fold: consensus.Fold, Logger: actortest.Discard(), HorizonBlocks: 1,
 	})
 	require.NoError(t, err)
 	require.NoError(t, groupdir.Found(l, actortest.Self, nil, 1, [codec.FoundingNonce]byte{1}))
-	f := &follower{}
+	f := &raftFollower{}
 	net := &actortest.Network{OnSendRaft: f.send}
 	f.leader = newLoneOn(t, l, net)
 	f.write(4)
@@ -52,7 +52,7 @@ func follow(t *testing.T) *follower {
 }
 
 // write writes the given number of blocks.
-func (f *follower) write(blocks int) {
+func (f *raftFollower) write(blocks int) {
 	f.leader.t.Helper()
 	for i := range blocks * codec.BlockEntries {
 		f.leader.execute(fmt.Sprint(i))
@@ -60,7 +60,7 @@ func (f *follower) write(blocks int) {
 }
 
 // join adds the follower as a member that has the log up to at.
-func (f *follower) join(at codec.Cursor) {
+func (f *raftFollower) join(at codec.Cursor) {
 	f.leader.t.Helper()
 	for range 10 {
 		a := f.leader.Called(f.leader.t.Context(), followerPeer, &codec.Join{RaftID: followerID, Role: codec.RoleObserver, Cursor: at})
@@ -73,7 +73,7 @@ func (f *follower) join(at codec.Cursor) {
 }
 
 // send gets the leader's messages, and answers in another goroutine.
-func (f *follower) send(_ codec.RaftID, m codec.Message) bool {
+func (f *raftFollower) send(_ codec.RaftID, m codec.Message) bool {
 	batch, ok := m.(*codec.RaftBatch)
 	if !ok {
 		return true
@@ -94,7 +94,7 @@ func (f *follower) send(_ codec.RaftID, m codec.Message) bool {
 	return true
 }
 
-func (f *follower) take(snapshot codec.Index) bool {
+func (f *raftFollower) take(snapshot codec.Index) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.snaps = append(f.snaps, snapshot)
@@ -103,13 +103,13 @@ func (f *follower) take(snapshot codec.Index) bool {
 }
 
 // taken returns the indexes of all MsgSnap so far.
-func (f *follower) taken() []codec.Index {
+func (f *raftFollower) taken() []codec.Index {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.snaps)
 }
 
-func (f *follower) answer(m map[protowire.Number]uint64) {
+func (f *raftFollower) answer(m map[protowire.Number]uint64) {
 	r := map[protowire.Number]uint64{fieldFrom: uint64(followerID), fieldTo: m[fieldFrom], fieldTerm: m[fieldTerm]}
 	switch m[fieldType] {
 	case msgHeartbeat:
@@ -156,7 +156,7 @@ func fieldsOf(data []byte) (numbers map[protowire.Number]uint64, parts map[proto
 	return numbers, parts
 }
 
-func (f *follower) say(m codec.Message) {
+func (f *raftFollower) say(m codec.Message) {
 	f.leader.RaftReceived(followerPeer, codec.RaftOpen{From: followerID, To: f.leader.cfg.Ledger.RaftID()}, m)
 }
 

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -26,6 +27,17 @@ func processorTime(t *testing.T, nodes []*node) (sum time.Duration) {
 		sum += u.processor
 	}
 	return sum
+}
+
+// yield gives the threads of a node the lowest priority, where the system lists them. Otherwise the replicas would take the
+// processors from the voters and the clients, as they cannot on machines of their own.
+func (n *node) yield() {
+	threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", n.process().Pid))
+	args := []string{"-n", "19", "-p"}
+	for _, thread := range threads {
+		args = append(args, thread.Name())
+	}
+	_ = exec.Command("renice", args...).Run() // a thread may have ended
 }
 
 // pass lets time pass in which a test measures something.
@@ -75,6 +87,9 @@ func TestFleet(t *testing.T) {
 		}
 		return carried == *leafCount
 	}, "the feeders carry all leaves")
+	for _, n := range replicas {
+		n.yield()
+	}
 	ratio := perWrite().Seconds() / alone.Seconds()
 	t.Logf("that is %.2f times as much as without replicas", ratio)
 	l.stop()
@@ -190,7 +205,7 @@ func TestSlowLinksIdleLeaf(t *testing.T) {
 	host := l.public("leaf")
 	require.NoError(t, host.SetLink(internet.Link{Delay: 10 * time.Millisecond}))
 	l.join(server, host, "--role", "replica")
-	pass(t, 15*time.Second) // its connections to the other servers end
+	pass(t, 15*time.Second)            // its connections to the other servers end
 	idle, limit := time.Minute, 2*3500 // a minute may have an answer more
 	if *bars {
 		idle, limit = 10*time.Minute, 35_000

@@ -19,6 +19,8 @@ var wallReaders = map[string]string{
 	"internal/ops/api/stream.go":          "it only aligns ticks",
 	"p2p/announce.go":                     "the sequence number of an announcement begins at the date",
 	"p2p/peers.go":                        "it reports the skew of clocks",
+	"internal/engine/replica/trust.go":    "the age of a head includes a suspension of the machine",
+	"actors/feed/signer.go":               "a head has the group's time",
 	"codec/right.go":                      "it gets the group's time",
 	"access.go":                           "it stores the group's time",
 	"backup.go":                           "it dates a backup",

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -510,6 +511,7 @@ func TestFiveHundredReplicas(t *testing.T) {
 	if !longtest.Wanted() {
 		count = 25
 	}
+	defer debug.SetGCPercent(debug.SetGCPercent(25)) // 500 nodes have some gigabytes
 	inFleet(t, 3, 1<<20, func(t *testing.T, f *fleet) {
 		ticket, _ := f.restrict(logmesh.Invitation{Name: "shops"})
 		leader := f.leader()
