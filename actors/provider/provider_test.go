@@ -2,6 +2,7 @@ package provider
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,6 +27,10 @@ type serving struct {
 	net     actortest.Network
 	p       *provider
 	members map[codec.PeerID]bool
+
+	applied uint64      // blocks
+	revoked bool        // nobody may fetch
+	marks   codec.Index // the sum of those that the provider has passed on
 }
 
 func newServing(t *testing.T, log *actortest.Log, rate int64) *serving {
@@ -36,10 +41,16 @@ func newServing(t *testing.T, log *actortest.Log, rate int64) *serving {
 	x.p = newProvider(&x.pid, env, Config{
 		BytesPerSec: rate,
 		Digests:     func(group uint64) []codec.Digest { return []codec.Digest{{byte(group)}} },
-		MayFetch:    func(codec.PeerID) bool { return true },
-		IsMember:    func(p codec.PeerID) bool { return x.members[p] },
+		MayFetch:    func(codec.PeerID) bool { return !x.revoked },
+		Replicas: Replicas{
+			Is:       func(p codec.PeerID) bool { return strings.HasPrefix(string(p), "leaf") || p == "feeder" },
+			IsFeeder: func(p codec.PeerID) bool { return p == "feeder" },
+			Applied:  func() uint64 { return x.applied },
+		},
+		IsMember: func(p codec.PeerID) bool { return x.members[p] },
 		Offer: func(req codec.AvailabilityRequest) codec.AvailabilityReply {
 			head := x.ledger.Head()
+			x.marks += req.Mark
 			return codec.AvailabilityReply{Nonce: req.Nonce, Head: head, Held: []codec.BlockRange{{To: head.Blocks}}}
 		},
 	})
