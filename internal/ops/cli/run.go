@@ -164,7 +164,7 @@ func (a *app) serve(ctx context.Context, p plan) (err error) {
 		}
 		var damaged *logmesh.DamagedError
 		switch {
-		case errors.Is(err, errGroupStopped) && errors.Is(err, logmesh.ErrRemoved):
+		case errors.Is(err, errGroupStopped) && errors.Is(err, logmesh.ErrRemoved) && !p.node.Replica: // the leader has refused a replica already
 			stopped = err
 		case stopped != nil && errors.Is(err, logmesh.ErrNoLeader): // supervisors do not start a removed node again
 			a.say("this node was removed, and waits for a leader that says whether it may return")
@@ -180,9 +180,12 @@ func (a *app) serve(ctx context.Context, p plan) (err error) {
 			return p.explain(err)
 		}
 		p.flags.http, p.httpAny = addr, false // keep the address after a repair
-		if l, err = a.listenAPI(p); err != nil {
+		_ = l.Close() // a server that is closed before it serves leaves it open
+		next, err := a.listenAPI(p)
+		if err != nil {
 			return err
 		}
+		l = next
 		ready = func(*logmesh.Group) error { return nil }
 	}
 }

@@ -196,6 +196,11 @@ func (p plan) explain(err error) error {
 	var removed *logmesh.RemovedError
 	var damaged *logmesh.DamagedError
 	switch {
+	case errors.As(err, &removed) && p.node.Replica:
+		return hinted(fmt.Errorf("the group refuses this replica: %w", logmesh.ErrRemoved),
+			"an operator can admit it with a new ticket of `logmesh ticket --replica --right read`: start it with that in --join-file")
+	case errors.As(err, &damaged) && !damaged.Repairable && p.node.Replica:
+		return hinted(err, "to fetch a new copy: %s, then start it again", shell.Line("mv", damaged.Dir, damaged.Dir+".old"))
 	case errors.As(err, &removed) && removed.Revoked && errors.Is(err, logmesh.ErrNoLeader):
 		return hinted(removed, "no leader says whether it may return: start it when the group has one; %s", p.recoveryHint())
 	case errors.As(err, &removed) && removed.Revoked:
