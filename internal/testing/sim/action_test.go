@@ -37,12 +37,14 @@ const (
 	doLink                        // A has another Link
 	doPriority                    // an operator changes the priority of A
 	doRush                        // clients of A write without a pause, while the network and the disks are quick
+	doDeceive                     // A deceives the replicas that ask it
+	doRevoke                      // an operator takes the right of the replica A
 )
 
 var actionNames = [...]string{
 	"start", "fill", "crash", "crash all", "pause", "cut", "partition", "bridge", "weather", "break disk", "slow disk",
 	"slow provider", "lying provider", "forging provider", "wipe", "leave", "hand over", "restrict", "expel", "set right", "backup", "wrong clock",
-	"other link", "set priority", "rush",
+	"other link", "set priority", "rush", "deceit", "revoke replica",
 }
 
 // Action is something that is done to the members.
@@ -67,7 +69,7 @@ type Action struct {
 func (a Action) String() string {
 	s := fmt.Sprintf("%s: %s member %d", seconds(a.At), actionNames[a.Kind], a.A)
 	switch a.Kind {
-	case doStart, doLeave, doHandOver, doRestrict, doExpel, doRight, doBackup, doPriority:
+	case doStart, doLeave, doHandOver, doRestrict, doExpel, doRight, doBackup, doPriority, doRevoke:
 		return s
 	case doFill:
 		return s + fmt.Sprintf(", %d commands", a.Count)
@@ -81,6 +83,8 @@ func (a Action) String() string {
 		s += fmt.Sprintf(", loss %.0f %%, doubled %.0f %%, up to %v late", 100*a.Loss, 100*a.Double, a.Delay)
 	case doForge:
 		s += fmt.Sprintf(", how %011b", a.Mask)
+	case doDeceive:
+		s += ", " + deceitNames[a.Mask]
 	case doSlowDisk:
 		s += fmt.Sprintf(", %v a sync", a.Delay)
 	case doClock:
@@ -101,7 +105,7 @@ func (w *World) act(a Action) {
 	w.note('!', uint64(a.Kind), uint64(a.A), uint64(a.For))
 	w.tell("%v", a)
 	w.reached[actionNames[a.Kind]]++
-	m := w.members[a.A]
+	m := w.nodes[a.A]
 	later := func(end func()) {
 		w.time.after(a.For, func() {
 			if !w.closing {
@@ -178,6 +182,11 @@ func (w *World) act(a Action) {
 		later(func() { m.wallAhead = 0 })
 	case doPriority:
 		m.setPriority(codec.Priority(a.Mask % 3))
+	case doDeceive:
+		m.deceit = deceit(a.Mask)
+		later(func() { m.deceit = honest })
+	case doRevoke:
+		m.revokeReplica(a.Mask%2 == 0)
 	case doRush:
 		w.rush(m, a.For)
 	case doLink:
@@ -202,13 +211,13 @@ func (w *World) leading(number int) int {
 func (w *World) cut(a Action, cut bool) {
 	if a.Kind == doCut {
 		if a.A != a.B {
-			w.net.block(w.members[a.A], w.members[a.B], cut, a.Quiet)
+			w.net.block(w.nodes[a.A], w.nodes[a.B], cut, a.Quiet)
 		}
 		return
 	}
 	side := func(i int) uint64 { return a.Mask >> i & 1 }
-	for i, from := range w.members {
-		for j, to := range w.members {
+	for i, from := range w.nodes {
+		for j, to := range w.nodes {
 			if side(i) == side(j) || a.Kind == doBridge && (i == a.A || j == a.A) {
 				continue
 			}

@@ -224,6 +224,8 @@ var mistakes = []mistake{
 	},
 }
 
+var allMistakes = slices.Concat(mistakes, fleetMistakes)
+
 // faults are deliberate mistakes of the disks and of operators.
 var faults = []struct {
 	name   string
@@ -261,13 +263,17 @@ func TestSimBites(t *testing.T) {
 	}
 	program := mistaken(t)
 	t.Run("program", func(t *testing.T) {
-		for i, m := range mistakes {
+		for i, m := range allMistakes {
 			if number(m.name) != i {
 				continue
 			}
 			t.Run(m.name, func(t *testing.T) {
 				t.Parallel()
-				cmd := exec.Command(program, "-test.run=^TestSim$", "-stride=1", "-shrink=0s", "-seeds="+strconv.Itoa(m.within))
+				test, seeds := "^TestSim$", "-seeds="
+				if i >= len(mistakes) {
+					test, seeds = "^TestFleet$", "-fleets="
+				}
+				cmd := exec.Command(program, "-test.run="+test, "-stride=1", "-shrink=0s", seeds+strconv.Itoa(m.within))
 				cmd.Env = append(os.Environ(), "MISTAKE="+strconv.Itoa(i), "GOGC=400")
 				out, err := cmd.CombinedOutput()
 				found, _, _ := strings.Cut(string(out)[max(0, strings.Index(string(out), "seed ")):], "\n")
@@ -281,7 +287,7 @@ func TestSimBites(t *testing.T) {
 
 // number returns the place of the first change with a name.
 func number(name string) int {
-	return slices.IndexFunc(mistakes, func(m mistake) bool { return m.name == name })
+	return slices.IndexFunc(allMistakes, func(m mistake) bool { return m.name == name })
 }
 
 // TestMistakesFit tells without the long tests that a change has touched the text of a mistake.
@@ -292,7 +298,7 @@ func mistakenSources(t *testing.T) map[string]string {
 	root, err := filepath.Abs("../../..")
 	require.NoError(t, err)
 	texts := map[string]string{}
-	for _, m := range mistakes {
+	for _, m := range allMistakes {
 		path := filepath.Join(root, m.file)
 		if texts[path] == "" {
 			data, err := os.ReadFile(path)

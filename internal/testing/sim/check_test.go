@@ -213,6 +213,9 @@ func (w *World) opened(m *member) {
 // adopted checks a jump of the raft view. Everything up to the new position must be
 // committed, with the configuration that follows from it.
 func (w *World) adopted(m *member, at codec.Cursor) {
+	if m.outdated() {
+		return
+	}
 	d := &w.decided
 	w.reached["adoption"]++
 	w.note('A', uint64(m.number), uint64(at.Index), uint64(at.Term))

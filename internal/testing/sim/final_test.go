@@ -22,6 +22,7 @@ func (w *World) finalChecks() {
 	w.keptRow()
 	w.realTime(o)
 	w.equalRights()
+	w.replicaRights()
 }
 
 // oracle has the rows after each entry of the committed log.
@@ -193,7 +194,7 @@ func (w *World) equalStates(o *oracle) {
 		}
 	}
 	last := codec.Index(len(w.decided.entries))
-	for _, p := range w.lives() {
+	for _, p := range w.holdersOfRows() {
 		view, err := p.state.View()
 		if err != nil {
 			panic(err) // a process that runs has an open state

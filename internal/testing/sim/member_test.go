@@ -20,6 +20,7 @@ type member struct {
 	wish   codec.Role // the role that it asks for
 	dice   *rand.Rand
 	placed
+	replica *replicaNode // nil: the node is a member, or wants to become one
 
 	disk    *disk.Disk
 	ledger  *disk.Ledger // the last ledger that was opened
@@ -46,12 +47,13 @@ type member struct {
 	lies      bool          // it offers blocks that it does not have
 
 	forgery forgery // the data that it forges; 0: none
-	forged  bool    // it has sent a forged block or leaf
+	forged  bool    // it has sent a forged block, leaf or head
+	deceit  deceit  // of its answers to replicas
 }
 
 // start starts a process on the disk.
 func (m *member) start() {
-	if m.life != nil || m.removed {
+	if m.life != nil || m.removed || m.replica != nil && m.replica.asleep {
 		return
 	}
 	err := m.open()
@@ -66,8 +68,12 @@ func (m *member) start() {
 	m.w.note('+', uint64(m.number), uint64(m.ledger.LastIndex()), 0)
 	m.queue, m.crashAt = nil, nowhere
 	m.life = newProcess(m)
-	m.w.opened(m)
-	m.life.group.StartOn(m.life)
+	if m.replica != nil {
+		m.life.replicaOpened()
+	} else {
+		m.w.opened(m)
+	}
+	m.life.group.StartOn(m.life.port())
 	m.w.net.welcome(m)
 }
 
@@ -119,6 +125,9 @@ func (m *member) breakDisk(restart time.Duration) {
 
 func (m *member) end() {
 	p := m.life
+	if m.replica != nil {
+		m.replica.shown = max(m.replica.shown, p.state.Seen().Index)
+	}
 	p.over, m.life, m.queue = true, nil, nil
 	for _, f := range p.atEnd {
 		f()

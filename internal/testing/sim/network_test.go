@@ -50,6 +50,7 @@ type pair struct {
 	planned bool
 	quiet   int // number of actions that cut it without being noticed
 	streams []*stream
+	follows []func()      // end the requests for heads
 	queued  time.Duration // the smoothed time that a ping and its answer wait in queues
 }
 
@@ -84,7 +85,9 @@ func (n *network) pair(a, b *member) *pair {
 	if p == nil {
 		p = &pair{a: a, b: b}
 		n.pairs[a.number][b.number] = p
-		n.ping(p)
+		if !p.dialled() {
+			n.ping(p)
+		}
 	}
 	return p
 }
@@ -155,6 +158,10 @@ func (p *pair) wish() bool {
 // review schedules a change of a bond, if its state should change.
 func (n *network) review(a, b *member) {
 	p := n.pair(a, b)
+	if p.dialled() {
+		n.reviewDialled(p)
+		return
+	}
 	if p.planned || p.wish() == p.up {
 		return
 	}
@@ -189,10 +196,7 @@ func (p *pair) set(up bool) {
 	p.up, p.planned = up, false
 	p.gen++
 	if !up {
-		for _, s := range p.streams {
-			s.reset()
-		}
-		p.streams = nil
+		p.resetStreams()
 	}
 	for _, m := range []*member{p.a, p.b} {
 		other := p.other(m)
@@ -209,21 +213,33 @@ func (p *pair) set(up bool) {
 	p.a.w.note('b', uint64(p.a.number), uint64(p.b.number), bit(up))
 }
 
+func (p *pair) resetStreams() {
+	streams, follows := p.streams, p.follows
+	p.streams, p.follows = nil, nil
+	for _, s := range streams {
+		s.reset()
+	}
+	for _, end := range follows {
+		end()
+	}
+}
+
 // sever ends the bonds of a member that stopped: its streams at once, the others a
 // little later. Its data that is not yet in the queue is lost.
 func (n *network) sever(m *member) {
 	for _, f := range n.uplinks[m.number].turns {
 		f.drop()
 	}
-	for _, other := range n.w.members {
+	for _, other := range n.w.nodes {
 		if other == m {
 			continue
 		}
 		p := n.pair(m, other)
-		for _, s := range p.streams {
-			s.reset()
+		if p.dialled() {
+			p.hangUp()
+			continue
 		}
-		p.streams = nil
+		p.resetStreams()
 		p.gen++
 		p.planned = false
 		n.review(m, other)
@@ -234,7 +250,7 @@ func (n *network) sever(m *member) {
 // connection to its previous process.
 func (n *network) welcome(m *member) {
 	for _, other := range n.w.members {
-		if other == m {
+		if other == m || m.replica != nil {
 			continue
 		}
 		if p := n.pair(m, other); p.up {

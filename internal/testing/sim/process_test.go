@@ -3,11 +3,14 @@ package sim
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/logmesh/logmesh/actors"
 	"github.com/logmesh/logmesh/actors/coordinator"
+	"github.com/logmesh/logmesh/actors/follower"
 	"github.com/logmesh/logmesh/actors/raft"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/catchup"
@@ -27,6 +30,7 @@ type process struct {
 	state    *state.State
 	over     bool // the process has ended; its scheduled events are dropped
 	bonds    map[codec.PeerID]bool
+	children map[codec.PeerID]bool     // replicas that have dialled it
 	met      map[codec.PeerID]bool     // peers to which there was a bond
 	heard    map[*member]time.Duration // when a message of Raft last came
 	barred   map[*member]bool          // expelled nodes to which it has refused a session
@@ -38,19 +42,22 @@ type process struct {
 
 func newProcess(m *member) *process {
 	p := &process{m: m, bonds: map[codec.PeerID]bool{}, met: map[codec.PeerID]bool{}, heard: map[*member]time.Duration{}, barred: map[*member]bool{}, began: m.w.time.now}
+	p.children = map[codec.PeerID]bool{}
 	p.ledger = store{m.ledger, p}
 	var err error
 	if p.state, err = p.openState(); err != nil {
 		m.w.violate("the rows do not open", "member %d: %v", m.number, err)
 	}
 	s := &m.w.scenario
-	p.group = actors.New(actors.Config{
-		Self: m.peer, Group: group, Ledger: p.ledger, State: p.state, Procedures: procedures, Role: m.wish, Priority: m.priority, Addrs: func() []string { return nil },
+	cfg := actors.Config{
+		Self: m.peer, Group: group, Ledger: p.ledger, State: p.state, Procedures: procedures, Role: m.wish, Priority: m.priority, Addrs: m.addrs,
 		FromList: m.configured() && m.empty(), Voters: s.Voters, Ephemeral: s.Ephemeral>>m.number&1 == 1, Invitation: m.invitation(),
 		ServeRate: m.serveRate, Uncompressed: true, Window: s.Window, KeepLog: s.KeepLog, Bulk: 4, Prepare: s.Prepare,
 		Raft:      consensus.Config{ReplaceDead: s.ReplaceDead, Absence: s.Absence, HeartbeatTicks: s.Heartbeat, HorizonBlocks: s.Horizon},
 		Scheduler: p, Random: p.random, OnNews: p.told, Logger: slog.New(logChecker{p}),
-	})
+	}
+	cfg.Replica, cfg.Feed = p.replicaOptions()
+	p.group = actors.New(cfg)
 	return p
 }
 
@@ -123,6 +130,8 @@ func (p *process) End(err error, _ func()) {
 	m := p.m
 	switch {
 	case p.over:
+	case errors.Is(err, actors.ErrRemoved) && m.replica != nil:
+		p.refused()
 	case errors.Is(err, actors.ErrRemoved):
 		m.removed = true
 		m.w.note('x', uint64(m.number), 0, 0)
@@ -147,6 +156,10 @@ func (p *process) told(n any) {
 			w.leads(m, n.Term)
 			m.tookLead()
 		}
+	case follower.LogEnded:
+		p.after(0, func() { p.logEnded(n.Next) })
+	case follower.ParentIs:
+		p.follows(n.Peer)
 	case coordinator.PeerDropped:
 		w.distrusted(m, w.byPeer[n.Peer], n.Err)
 	case coordinator.SyncEnded:
@@ -192,12 +205,14 @@ func (c logChecker) WithGroup(string) slog.Handler { return c }
 func (c logChecker) Handle(_ context.Context, r slog.Record) error {
 	w, m := c.p.m.w, c.p.m
 	var err error
-	why := ""
+	why, peer := "", ""
 	r.Attrs(func(a slog.Attr) bool {
 		if found, ok := a.Value.Any().(error); ok && a.Key == "err" {
 			err = found
 		} else if a.Key == "why" {
 			why = a.Value.String()
+		} else if a.Key == "peer" {
+			peer = fmt.Sprintf("%s", a.Value.Any())
 		}
 		return true
 	})
@@ -214,6 +229,9 @@ func (c logChecker) Handle(_ context.Context, r slog.Record) error {
 	switch {
 	case errors.As(err, &dispute):
 		w.disputed(m, dispute)
+	case strings.HasPrefix(r.Message, "a parent has sent wrong"):
+		w.reached["parent excluded"]++
+		w.distrusted(m, w.byPeer[codec.PeerID(peer)], err)
 	case r.Message == "a Raft message was refused", r.Message == "a peer broke the sync protocol":
 		w.violate("an honest message was refused", "member %d: %s: %v", m.number, r.Message, err)
 	}

@@ -90,8 +90,14 @@ func (m *member) invitation() *codec.Present {
 	if !m.w.scenario.Restrict {
 		return nil
 	}
-	text := codec.InvitationText(group, string(m.ticket), m.peer)
-	return &codec.Present{Invitation: string(m.ticket), Signature: ed25519.Sign(m.ticket.key(), text)}
+	present := m.ticket.present(m.peer)
+	present.Ephemeral = m.replica != nil && m.replica.Ephemeral
+	return present
+}
+
+// present returns the proof that a peer holds the invitation.
+func (t ticket) present(peer codec.PeerID) *codec.Present {
+	return &codec.Present{Invitation: string(t), Signature: ed25519.Sign(t.key(), codec.InvitationText(group, string(t), peer))}
 }
 
 // restrict restricts the group, and then invites all members. Some may not have joined yet, and others lose their
@@ -104,18 +110,23 @@ func (w *World) restrict() {
 		}
 		w.reached["restricted"]++
 		w.write(func(tx *state.Tx) {
-			for _, m := range w.members {
+			for _, m := range w.nodes {
 				m.invite(tx)
 			}
+			w.inviteImpostor(tx)
 			access.AddToken(tx, token, access.Token{Name: "operator", Right: codec.RightOperate, Log: w.decided.config().Log})
 		}, func(codec.Index) {
-			w.invited = true
+			w.invited, w.invitedAt = true, w.time.now
 			w.patrol()
 		})
 	})
 }
 
 func (m *member) invite(tx *state.Tx) {
+	if m.replica != nil {
+		m.inviteReplica(tx)
+		return
+	}
 	right := codec.RightOperate
 	if m.number == len(m.w.members)-1 {
 		right = m.w.scenario.LastRight
@@ -181,9 +192,12 @@ func (m *member) setRight(r codec.Right) {
 	}
 }
 
-// refuses reports whether a process knows that a peer is no member of the restricted group.
+// refuses reports whether a process knows that a peer is no member of the restricted group, or a replica that may not write.
 func (p *process) refuses(m *member) bool {
 	s := p.group.Status()
+	if m.replica != nil {
+		return s.Restricted && m.replica.granted() < codec.RightWrite
+	}
 	for _, x := range s.Members {
 		if x.Peer == m.peer {
 			return false

@@ -22,7 +22,7 @@ const flushOdds = 20
 
 func (r rows) Commit(writes []state.Write) error {
 	at, w := state.PositionIn(writes), r.p.m.w
-	if at.Index == 0 { // State.MarkAligned
+	if at.Index == 0 || r.p.m.outdated() { // 0: State.MarkAligned
 		return r.Memory.Commit(writes)
 	}
 	w.committedTo(r.p.m, at.Index)
@@ -53,6 +53,14 @@ type incoming struct {
 	p *process
 }
 
+// Add takes pages.
+func (in incoming) Add(pages [][]byte) error {
+	if err := in.Incoming.Add(pages); err != nil || !in.p.crashes(inCatchUp) {
+		return err
+	}
+	return errCrashed
+}
+
 // Finish makes the received rows those of the member.
 func (in incoming) Finish() (state.Store, error) {
 	if in.p.crashes(beforeState) {
@@ -63,6 +71,9 @@ func (in incoming) Finish() (state.Store, error) {
 		return nil, err
 	}
 	in.p.m.w.reached["state from others"]++
+	if in.p.m.replica != nil {
+		in.p.m.w.reached["signed checkpoint"]++
+	}
 	in.p.m.rows = s.(*state.Memory)
 	if in.p.crashes(afterState) {
 		return nil, errCrashed

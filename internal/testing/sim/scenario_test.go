@@ -34,8 +34,9 @@ type Scenario struct {
 	Priorities  []codec.Priority // by member; nil: all are normal
 	Ordeal      ordeal           // of the placement of the lead, at the end
 	Length      time.Duration    // time after which there are no more actions
-	Actions     []Action
-	Users       [][]op
+	Fleet
+	Actions []Action
+	Users   [][]op
 }
 
 // style determines the main subject of a scenario.

@@ -110,12 +110,13 @@ func (m *member) recoverAlone() error {
 // successor returns a World with the log and the time of w. Its nodes are down, and have empty directories.
 func (w *World) successor() *World {
 	s := w.scenario
-	s.List, s.Absence, s.Ephemeral = 0, consensus.Absence{}, 0
+	s.List, s.Absence, s.Ephemeral, s.Replacements = 0, consensus.Absence{}, 0, 0
 	next := newWorld(s, w.faults)
 	next.users, next.time.now, next.history.last, next.reached, next.trace = nil, w.time.now, w.history.last, w.reached, w.trace
 	next.decided.entries, next.decided.configs = slices.Clone(w.decided.entries), slices.Clone(w.decided.configs)
 	for i, m := range next.members {
-		m.salts, m.wiped, m.wish = w.members[i].salts+1, true, codec.RoleStandby
+		m.salts, m.wiped, m.wish, m.peer = w.members[i].salts+1, true, codec.RoleStandby, w.members[i].peer
+		next.byPeer[m.peer] = m
 	}
 	return next
 }
@@ -154,9 +155,11 @@ func (w *World) sequel() {
 		return
 	}
 	next.act(Action{At: w.time.now, Kind: doWeather, For: 10 * time.Second, Loss: w.dice.Float64() / 10, Double: 0.1, Delay: 20 * time.Millisecond})
+	next.inheritReplicas(w)
 	former := next.refuseFormer(m)
 	newcomers := former[:min(2, len(former))]
 	next.admit(newcomers)
+	next.readmit()
 	next.revoke(newcomers)
 	next.finish()
 }

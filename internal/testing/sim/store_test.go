@@ -29,12 +29,14 @@ const (
 	beforeRebase
 	afterRebase
 	stages
+
+	inCatchUp = stages // only for replicas
 )
 
-var stageNames = [stages]string{
+var stageNames = [...]string{
 	"nowhere", "before it sends", "before it syncs", "before it adopts", "before it saves", "after it saved", "before it applies",
 	"before it seals a block", "before it notes what it applied", "before the horizon moves", "after the horizon moved",
-	"before it takes a state", "after it took a state", "before its log begins anew", "after its log began anew",
+	"before it takes a state", "after it took a state", "before its log begins anew", "after its log began anew", "in a catch-up",
 }
 
 func (s stage) String() string { return stageNames[s] }
@@ -45,6 +47,9 @@ var errCrashed = errors.New("crashed")
 // planned at stage s.
 func (p *process) crashes(s stage) bool {
 	if !p.over && p.m.crashAt == s {
+		if p.m.replica != nil {
+			p.m.w.reached["replica crashes "+s.String()]++
+		}
 		p.m.crash()
 		p.m.restartIn(p.m.crashFor)
 	}
@@ -91,10 +96,13 @@ func (s store) Save(entries []codec.Entry, hard *codec.HardState, sync bool) err
 	if s.p.crashes(beforeSave) {
 		return errCrashed
 	}
+	if s.p.m.replica != nil {
+		s.p.m.takes(entries)
+	}
 	if err := s.Ledger.Save(entries, hard, sync); err != nil {
 		return err
 	}
-	if hard != nil {
+	if hard != nil && s.p.m.replica == nil {
 		s.p.m.w.saved(s.p.m, *hard)
 	}
 	if s.p.crashes(afterSave) {
@@ -170,6 +178,9 @@ func (s store) ReleaseBlocks(first uint64, blocks []ledger.Block) error {
 	}
 	s.p.m.w.reached["release"]++
 	s.p.m.w.stored(s.p.m, first, data)
+	if s.p.crashes(inCatchUp) {
+		return errCrashed
+	}
 	return nil
 }
 

@@ -17,6 +17,8 @@ type stream struct {
 	w    *World
 	ends [2]*end // the side that opened it, and the provider
 	dead bool
+
+	checkpoints map[uint64]codec.Index // of the leases
 }
 
 // end is one end of a stream, the actors.Conn of its process.
@@ -41,7 +43,7 @@ func (n *network) open(from *process, to *member) *stream {
 	if !from.bonds[to.peer] || !p.up || to.life == nil {
 		return nil
 	}
-	s := &stream{w: n.w}
+	s := &stream{w: n.w, checkpoints: map[uint64]codec.Index{}}
 	s.ends = [2]*end{{s: s, p: from}, {s: s, p: to.life}}
 	s.ends[0].other, s.ends[1].other = s.ends[1], s.ends[0]
 	p.streams = append(p.streams, s)
@@ -69,12 +71,18 @@ func (e *end) Start(_ time.Duration, allowed []codec.FrameType, deliver func(act
 // Send sends a message.
 func (e *end) Send(m codec.Message, written func()) error {
 	e.s.w.reached[reachedBy[codec.TypeOf(m)]]++
+	if f, ok := m.(*codec.Fetch); ok {
+		e.s.checkpoints[f.Lease] = f.Checkpoint
+	}
 	m = e.p.falsify(m)
 	return e.send(codec.TypeOf(m), e.s.w.encode(m), written)
 }
 
 // SendBlock sends a block.
 func (e *end) SendBlock(b actors.OutBlock, written func()) error {
+	if r := e.other.p.m.replica; r != nil && !e.s.dead {
+		r.gotBlock(b.Data, e.s.checkpoints[b.Lease])
+	}
 	data := e.p.falsifyBlock(b.Number, b.Data)
 	body := codec.AppendBlocksHead(make([]byte, 0, len(data)+32), b.Lease, b.Number, false, len(data))
 	return e.send(codec.TypeBlocks, append(body, data...), written)

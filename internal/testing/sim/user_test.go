@@ -128,7 +128,7 @@ func (p *process) write(command []byte, patience time.Duration, done func(state.
 		}
 	}
 	call, err := p.group.BeginThen(command, func(o state.Outcome) { p.after(0, func() { end(o) }) })
-	if denied := new(actors.DeniedError); errors.As(err, &denied) && denied.Has == codec.RightRead {
+	if denied := new(actors.DeniedError); errors.As(err, &denied) && (denied.Has == codec.RightRead || p.m.replica != nil) {
 		w.reached["write of a reader"]++
 		w.time.after(0, func() { end(state.Outcome{Err: err}) })
 		return
@@ -163,6 +163,9 @@ func (u *user) wrote(x *operation, r state.Outcome) {
 		u.w.violate("a request was rejected", "%v: result %d: %q", x, r.Result, value.DecodeError(r.Answer, ""))
 	default:
 		u.w.acknowledged(x, r.Index)
+		if x.through >= len(u.w.members) {
+			u.w.reached["write of a replica"]++
+		}
 		x.done, x.index = true, r.Index
 		u.latest = max(u.latest, r.Index)
 		if x.kind == opTake {

@@ -30,6 +30,7 @@ type World struct {
 	time    timeline
 	net     *network
 	members []*member
+	nodes   []*member // the members, and then the replicas
 	byPeer  map[codec.PeerID]*member
 	disks   map[codec.RaftID]*disk.Disk // all disks, including lost ones
 	users   []*user
@@ -38,6 +39,8 @@ type World struct {
 	kept    bool   // the row of keepKey is written
 	backup  []byte // of the restricted group; nil: there is none
 
+	revoking  int // number of replicas whose revocation is under way
+	invitedAt time.Duration
 	rushUntil time.Duration // end of the last rush
 
 	decided      decided
@@ -102,8 +105,8 @@ func newWorld(s Scenario, f Faults) *World {
 		reached: map[string]int{},
 	}
 	w.decided.w = w
-	w.net = newNetwork(w, len(s.Members))
-	for i, role := range s.Members {
+	w.net = newNetwork(w, len(s.Members)+len(s.Replicas))
+	for i, role := range slices.Concat(s.Members, make([]codec.Role, len(s.Replicas))) {
 		m := &member{
 			w: w, number: i, peer: codec.PeerID(fmt.Sprintf("peer%02d", i)), wish: role, disk: disk.New(), rows: state.NewMemory(),
 			dice: rand.New(rand.NewPCG(s.Seed, uint64(100+i))), ticket: ticket(fmt.Sprint("member", i)),
@@ -112,9 +115,13 @@ func newWorld(s Scenario, f Faults) *World {
 		if i < len(s.Priorities) {
 			m.priority = s.Priorities[i]
 		}
-		w.members = append(w.members, m)
+		if i >= len(s.Members) {
+			m.replica = &replicaNode{Replica: s.Replicas[i-len(s.Members)]}
+		}
+		w.nodes = append(w.nodes, m)
 		w.byPeer[m.peer] = m
 	}
+	w.members = w.nodes[:len(s.Members)]
 	for i, ops := range s.Users {
 		w.users = append(w.users, &user{w: w, number: i, ops: ops})
 	}
@@ -138,6 +145,9 @@ func (w *World) run() {
 	for _, u := range w.users {
 		u.run()
 	}
+	if len(w.replicas()) > 0 {
+		w.patrolFleet()
+	}
 	w.until(w.scenario.Length, func() bool { return false })
 	w.finish()
 	if w.failure == nil && w.invited && w.scenario.Sequel != noSequel {
@@ -150,8 +160,11 @@ func (w *World) finish() {
 	w.heal()
 	w.await("not level", w.level)
 	w.checkPlacement()
+	w.replaceVoters()
+	w.awaitReplicas()
 	w.lastWrites()
 	w.await("not level after the last writes", w.level)
+	w.awaitReplicas()
 	if w.failure == nil {
 		w.finalChecks()
 	}
@@ -218,14 +231,17 @@ func (w *World) heal() {
 	w.closing = true
 	w.note('h', 0, 0, 0)
 	w.net.weather = fair
-	for _, from := range w.members {
-		for _, to := range w.members {
+	for _, from := range w.nodes {
+		for _, to := range w.nodes {
 			for w.net.cut(from, to) {
 				w.net.block(from, to, false, w.net.pair(from, to).quiet > 0)
 			}
 		}
 	}
-	for _, m := range w.members {
+	for _, m := range w.nodes {
+		if m.deceit != withhold { // replicas must get around such a parent by themselves
+			m.deceit = honest
+		}
 		m.slowSync, m.lies, m.forgery, m.crashAt = 0, false, 0, nowhere
 		m.serve(0)
 		w.net.uplinks[m.number].Link = w.scenario.linkOf(m.number)
@@ -308,6 +324,9 @@ func (w *World) describe() (out string) {
 
 // serving returns a running member, the given one if possible.
 func (w *World) serving(number int) *member {
+	if m := w.nodes[number]; m.replica != nil && m.life != nil && m.life.group.Status().Open {
+		return m
+	}
 	for i := range w.members {
 		m := w.members[(number+i)%len(w.members)]
 		if m.life != nil && m.life.group.Status().Open {
@@ -326,7 +345,7 @@ func (w *World) lastWrites() {
 		return
 	}
 	waiting := map[*process]bool{}
-	for _, p := range w.lives() {
+	for _, p := range w.holdersOfRows() {
 		m := p.m
 		u := &user{w: w, number: 1000 + m.number}
 		var try func()
@@ -336,7 +355,7 @@ func (w *World) lastWrites() {
 				if p.over {
 					return
 				}
-				if u.latest == 0 && w.decided.config().RightOf(m.peer) >= codec.RightWrite {
+				if u.latest == 0 && m.right() >= codec.RightWrite {
 					p.after(time.Second, try) // it may have got the right just now
 					return
 				}
@@ -352,7 +371,7 @@ func (w *World) lastWrites() {
 		try()
 	}
 	w.await("a member cannot write or read", func() bool {
-		return !slices.ContainsFunc(w.lives(), func(p *process) bool { return waiting[p] })
+		return !slices.ContainsFunc(w.holdersOfRows(), func(p *process) bool { return waiting[p] })
 	})
 }
 
