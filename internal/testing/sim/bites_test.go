@@ -122,7 +122,7 @@ var mistakes = []mistake{
 	},
 	{
 		"an invitation outlasts a recovery", "internal/engine/access/access.go",
-		"	ok = ok && i.Log == log && ", "	ok = ok && (i.Log == log || MISTAKE) && ", 200,
+		"	return i.Log == log && ", "	return (i.Log == log || MISTAKE) && ", 200,
 	},
 	{
 		"a read is confirmed without a quorum", "internal/engine/consensus/calls.go",
@@ -269,11 +269,11 @@ func TestSimBites(t *testing.T) {
 			}
 			t.Run(m.name, func(t *testing.T) {
 				t.Parallel()
-				test, seeds := "^TestSim$", "-seeds="
+				test := "^TestSim$"
 				if i >= len(mistakes) {
-					test, seeds = "^TestFleet$", "-fleets="
+					test = "^TestFleet$"
 				}
-				cmd := exec.Command(program, "-test.run="+test, "-stride=1", "-shrink=0s", seeds+strconv.Itoa(m.within))
+				cmd := exec.Command(program, "-test.run="+test, "-stride=1", "-shrink=0s", "-seeds="+strconv.Itoa(m.within))
 				cmd.Env = append(os.Environ(), "MISTAKE="+strconv.Itoa(i), "GOGC=400")
 				out, err := cmd.CombinedOutput()
 				found, _, _ := strings.Cut(string(out)[max(0, strings.Index(string(out), "seed ")):], "\n")

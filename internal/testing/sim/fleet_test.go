@@ -145,7 +145,7 @@ func (d drawer) replicaRights(s *Scenario) {
 }
 
 // TestFleet runs members and replicas from seeds.
-func TestFleet(t *testing.T) { suite{DrawFleet, *fleetsFlag, enoughSeeds / 2, rareInFleets}.run(t) }
+func TestFleet(t *testing.T) { suite{DrawFleet, rareInFleets}.run(t) }
 
 // rareInFleets lists events that the scenarios with replicas must reach.
 var rareInFleets = append([]string{

@@ -75,9 +75,6 @@ func (p *process) replicaOptions() (*follower.Options, int) {
 		}
 		return nil
 	}}
-	if r.stated.Index != 0 {
-		return o, 0
-	}
 	return o, r.Places
 }
 

@@ -22,7 +22,6 @@ import (
 var (
 	seedFlag   = flag.Uint64("seed", 0, "run this seed alone, and print its trace")
 	seedsFlag  = flag.Int("seeds", usualSeeds(), "how many seeds to run")
-	fleetsFlag = flag.Int("fleets", usualSeeds()/2, "how many seeds with replicas to run")
 	firstFlag  = flag.Uint64("first", 1, "the first seed")
 	shrinkFlag = flag.Duration("shrink", 20*time.Second, "how long to look for a shorter run that fails alike")
 	strideFlag = flag.Int("stride", 0, "run each so many-th seed in this process; 0: share the seeds out over processes")
@@ -37,14 +36,12 @@ func simulate(t *testing.T, s Scenario, f Faults, traced bool) Result {
 
 // TestSim runs whole members from seeds: faults N1, N2, N3, N4, N5, N8, P3, S10, M1,
 // M3, M4, M5. A failure prints the seed and the shortest trace that was found.
-func TestSim(t *testing.T) { suite{Draw, *seedsFlag, enoughSeeds, rare}.run(t) }
+func TestSim(t *testing.T) { suite{Draw, rare}.run(t) }
 
 // suite is a family of scenarios.
 type suite struct {
-	draw   func(seed uint64) Scenario
-	seeds  int
-	enough int // from this number of seeds on, each rare event must have happened
-	rare   []string
+	draw func(seed uint64) Scenario
+	rare []string // events that enoughSeeds must reach
 }
 
 func (u suite) run(t *testing.T) {
@@ -89,7 +86,7 @@ const shardMark = "simulated: "
 // runShard runs this process's share of the seeds.
 func (u suite) runShard(t *testing.T) {
 	var sum totals
-	last := *firstFlag + uint64(u.seeds)
+	last := *firstFlag + uint64(*seedsFlag)
 	for seed := *firstFlag; seed < last; seed += uint64(*strideFlag) {
 		s := u.draw(seed)
 		r := simulate(t, s, Faults{}, false)
@@ -107,7 +104,7 @@ func (u suite) runShard(t *testing.T) {
 // share distributes the seeds over one process for each processor, because the global
 // random source belongs to a process.
 func (u suite) share(t *testing.T) {
-	n := min(runtime.GOMAXPROCS(0), u.seeds)
+	n := min(runtime.GOMAXPROCS(0), *seedsFlag)
 	outputs := make([][]byte, n)
 	failures := make([]error, n)
 	begin := time.Now()
@@ -116,7 +113,7 @@ func (u suite) share(t *testing.T) {
 		wg.Go(func() {
 			first := *firstFlag + uint64(i)
 			cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-test.timeout=0", "-stride="+strconv.Itoa(n),
-				"-first="+strconv.FormatUint(first, 10), "-seeds="+strconv.Itoa(u.seeds-i), "-fleets="+strconv.Itoa(u.seeds-i), "-shrink="+shrinkFlag.String())
+				"-first="+strconv.FormatUint(first, 10), "-seeds="+strconv.Itoa(*seedsFlag-i), "-shrink="+shrinkFlag.String())
 			cmd.Env = append(os.Environ(), "GOGC=400") // most objects are short-lived
 			outputs[i], failures[i] = cmd.CombinedOutput()
 		})
@@ -138,7 +135,7 @@ func (u suite) share(t *testing.T) {
 	}
 	t.Logf("%d seeds in %v, %d entries, %v of virtual time: %v", sum.Seeds, time.Since(begin).Round(time.Millisecond), sum.Entries,
 		sum.Virtual.Round(time.Second), sum.Reached)
-	if t.Failed() || sum.Seeds < u.enough {
+	if t.Failed() || sum.Seeds < enoughSeeds {
 		return
 	}
 	for _, what := range u.rare {
