@@ -254,13 +254,28 @@ func (n *Net) addrDials(p peer.ID, addrs []ma.Multiaddr, take func(transport.Cap
 	return dials
 }
 
-// dialWithoutPunch dials some direct addresses of a connected peer, those of TCP first, but not those in except. It leaves out
-// QUIC for a hidden peer, which would be a punch by accident.
+// asideDials is addrDials for addresses of QUIC, from a socket that the peer does not know.
+func (n *Net) asideDials(p peer.ID, addrs []ma.Multiaddr, take func(transport.CapableConn) error) (dials []dial) {
+	for _, addr := range addrs {
+		if t := n.base.fromAside; t != nil && t.CanDial(addr) {
+			dials = append(dials, func(ctx context.Context) error {
+				c, err := t.Dial(ctx, addr, p)
+				if err != nil {
+					return err
+				}
+				return take(c)
+			})
+		}
+	}
+	return dials
+}
+
+// dialWithoutPunch dials some direct addresses of a connected peer, those of TCP first, but not those in except. QUIC goes
+// to a hidden peer from a socket that the peer does not know, because else the dial could be a punch by accident.
 func (n *Net) dialWithoutPunch(ctx context.Context, p peer.ID, except []ma.Multiaddr, take func(transport.CapableConn) error) error {
-	hidden := n.namesRelay(p)
 	var addrs []ma.Multiaddr
 	for _, addr := range directAddrs(slices.Concat(n.addrsOf(p, nil), n.host.Peerstore().Addrs(p))) {
-		if useless := manet.IsIPLoopback(addr) || hidden && isQUIC(addr); !useless && !ma.Contains(addrs, addr) && !ma.Contains(except, addr) {
+		if !manet.IsIPLoopback(addr) && !ma.Contains(addrs, addr) && !ma.Contains(except, addr) {
 			addrs = append(addrs, addr)
 		}
 	}
@@ -269,8 +284,12 @@ func (n *Net) dialWithoutPunch(ctx context.Context, p peer.ID, except []ma.Multi
 	}
 	over := func(quic bool) dial {
 		some := slices.DeleteFunc(slices.Clone(addrs), func(a ma.Multiaddr) bool { return isQUIC(a) != quic })
+		dials := n.addrDials
+		if quic && n.namesRelay(p) {
+			dials = n.asideDials
+		}
 		return func(ctx context.Context) error {
-			return firstOf(ctx, checkEvery/8, n.addrDials(p, some[:min(len(some), maxDirectAddrs)], take))
+			return firstOf(ctx, checkEvery/8, dials(p, some[:min(len(some), maxDirectAddrs)], take))
 		}
 	}
 	return firstOf(ctx, quicDelay/2, []dial{over(false), over(true)})
