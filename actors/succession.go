@@ -77,7 +77,8 @@ func (s *Succession) gather(old *Group, n Network, next codec.Configuration) (er
 		}
 		return err
 	}
-	cfg.Replica.Stated, cfg.Replica.Loaded, cfg.Feed, cfg.OnNews = next, false, 0, s.OnNews
+	// A feeder keeps its Feed, although nobody reaches this group. As a leaf it might never get a place at a full server.
+	cfg.Replica.Stated, cfg.Replica.Loaded, cfg.OnNews = next, false, s.OnNews
 	g := New(cfg)
 	g.Start(n)
 	s.next.Store(g)

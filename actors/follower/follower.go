@@ -196,6 +196,8 @@ func (f *follower) judge(r replica.Request, m *codec.Follow, a *codec.Feed, err 
 		return refused, errOtherLog
 	case a.Status == codec.FeedDenied:
 		f.enroller.need(r.To)
+	case a.Status == codec.FeedOK, a.Status == codec.FeedFull:
+		f.enroller.problem = "" // an operator has admitted this replica meanwhile
 	}
 	result := replica.Result{Outcome: replica.Fed, Age: replica.Duration(a.Age), Orphan: a.Orphan}
 	if a.Status != codec.FeedOK {

@@ -462,6 +462,44 @@ func TestReplicaAfterARecovery(t *testing.T) {
 	})
 }
 
+// After a recovery the leaves take the server's places first. A feeder must displace one, or the other leaves find no parent.
+func TestFeederAfterARecovery(t *testing.T) {
+	inFleet(t, 2, 0, func(t *testing.T, f *fleet) {
+		ticket, _ := f.restrict(logmesh.Invitation{})
+		server, feeder, first, second := f.servers[0], f.replica(ticket), f.replica(ticket), f.replica(ticket)
+		feeder.config.Feed = 4
+		server.agree(time.Minute, feeder.start(), first.start(), second.start())
+		feeder.stop()
+		server.stop()
+		f.servers[1].stop()
+		_, err := logmesh.Recover(logmesh.RecoverConfig{Data: server.cfg.Data})
+		require.NoError(t, err)
+		server.config.Feed = 1
+		server.start()
+		says := func(text string) logmesh.Condition {
+			return func(s logmesh.Status) bool { return strings.Contains(s.Detail, text) }
+		}
+		second.wait(5*time.Minute, says("the group refuses this replica"))
+		f.net.Cut(second.place)
+		_, err = server.Readmit(t.Context())
+		require.NoError(t, err)
+		rejoin := func(d *device) {
+			select {
+			case <-d.Done():
+			case <-time.After(5 * time.Minute):
+			}
+			require.ErrorIs(t, d.Err(), logmesh.ErrLogEnded, "place %d", d.place)
+			d.stop()
+			server.agree(time.Minute, d.start())
+		}
+		rejoin(first)
+		f.net.Mend()
+		second.wait(5*time.Minute, says("it feeds as many replicas as it may"))
+		rejoin(feeder.start())
+		rejoin(second)
+	})
+}
+
 // Another group of the same name and key at the servers' addresses destroys nothing.
 func TestReplicaKeepsItsRowsBesideANewGroup(t *testing.T) {
 	inFleet(t, 1, 0, func(t *testing.T, f *fleet) {
