@@ -335,6 +335,9 @@ func (g *Group) KeyStatus(ctx context.Context) (out KeyStatus) {
 	out.Members = make([]status.MemberKeys, len(members))
 	var asked sync.WaitGroup
 	asked.Go(func() {
+		if g.node.cfg.Replica { // only members may ask for the list
+			return
+		}
 		replicas, err := g.Replicas(ctx)
 		if out.Replicas, out.Silent = replicaKeys(replicas.List), replicas.Silent; err != nil {
 			out.Silent = []PeerID{g.node.id}

@@ -71,6 +71,15 @@ func (e *RemovedError) Error() string {
 // Unwrap returns ErrRemoved.
 func (e *RemovedError) Unwrap() error { return ErrRemoved }
 
+// refusedReplicaError is a RemovedError with the leader's reason.
+type refusedReplicaError struct {
+	removed RemovedError
+	why     string
+}
+
+func (e *refusedReplicaError) Error() string { return fmt.Sprintf("%v: %s", ErrRemoved, e.why) }
+func (e *refusedReplicaError) Unwrap() error { return &e.removed }
+
 // SetAside returns instructions for a node whose directory must no longer take part in
 // the group. They never ask to delete the directory, because it may hold the only copy
 // of the log. If the copy is whole, Recover can continue from it.

@@ -30,6 +30,18 @@ func (r *replicas) is() bool { return r.g.cfg.Replica != nil }
 // isReplica reports whether a peer is a replica that has dialled this node.
 func (r *replicas) isReplica(p codec.PeerID) bool { return r.network != nil && r.network.IsReplica(p) }
 
+// limited reports whether the provider's limits for replicas hold for a peer. A replica may also make a member's bond.
+func (r *replicas) limited(p codec.PeerID) bool {
+	v := r.g.view()
+	return r.isReplica(p) || v != nil && v.Rights.RightOf(p) == 0 && r.grant(p).Right != 0
+}
+
+// serves reports whether this node serves catch-ups now.
+func (r *replicas) serves() bool {
+	v := r.follower.View()
+	return !r.is() || r.g.cfg.Feed > 0 && v != nil && !v.Fetching
+}
+
 // start starts the feed actor, and on a replica the follower.
 func (r *replicas) start() {
 	g, cfg := r.g, &r.g.cfg
@@ -56,7 +68,9 @@ func (r *replicas) start() {
 		Coordinator: &g.coordinator.Address, Provider: &g.provider.Address, Replay: &g.replay, Feed: &r.feed,
 		Anchors:       func(p codec.PeerID, m *codec.Present) bool { return g.invitees.Anchors(cfg.Scheduler.Now(), p, m) },
 		LeaderChanged: g.leaderChanged,
-		Revoked:       func(at codec.Index) error { return &RemovedError{Index: at, Revoked: true} },
+		Revoked: func(at codec.Index, why string) error {
+			return &refusedReplicaError{RemovedError{Index: at, Revoked: true}, why}
+		},
 	})
 }
 

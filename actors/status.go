@@ -164,7 +164,11 @@ func (g *Group) RightOf(peer codec.PeerID) codec.Right {
 	if right := v.Rights.RightOf(peer); right != 0 {
 		return right
 	}
-	return g.replicas.grant(peer).Right
+	right := g.replicas.grant(peer).Right
+	if peer != g.cfg.Self && !g.replicas.isReplica(peer) {
+		return min(right, codec.RightRead) // on a member's bond, the right to write would let it offer functions
+	}
+	return right
 }
 
 // GrantOf returns what a restricted group knows about a member or a replica. It is zero for other peers.

@@ -30,9 +30,9 @@ func (g *Group) spawn() {
 		BytesPerSec: cfg.ServeRate,
 		Offer:       g.handler.offer,
 		IsMember:    func(p codec.PeerID) bool { return g.roleOf(p) != 0 },
-		MayFetch:    func(p codec.PeerID) bool { return g.denied(p, codec.TypeFetch) == nil },
+		MayFetch:    func(p codec.PeerID) bool { return g.replicas.serves() && g.denied(p, codec.TypeFetch) == nil },
 		Digests:     cfg.State.Digests,
-		Replicas:    provider.Replicas{Is: g.replicas.isReplica, IsFeeder: g.replicas.feed.IsFeeder, Applied: g.appliedBlocks},
+		Replicas:    provider.Replicas{Is: g.replicas.limited, IsFeeder: g.replicas.feed.IsFeeder, Applied: g.appliedBlocks},
 	})
 
 	cfg.State.Reports = g.client.Owns

@@ -123,7 +123,7 @@ func (g *Group) Alive(name codec.PeerID) bool {
 }
 
 // serveCall reads one question and writes what the Handler answers.
-func serveCall(s *stream, _ codec.RaftOpen) network.StreamErrorCode {
+func serveCall(s *stream, open codec.RaftOpen) network.StreamErrorCode {
 	g := s.group
 	gate, from, questions := g.strangers, io.Reader(s), []codec.Message{
 		&codec.Join{}, &codec.Leave{}, &codec.Propose{}, &codec.ReadIndex{}, &codec.Members{}, &codec.Remove{}, &codec.Promote{}, &codec.Transfer{},
@@ -157,6 +157,8 @@ func serveCall(s *stream, _ codec.RaftOpen) network.StreamErrorCode {
 		answer = codec.Answer{Status: codec.CallOK, Keys: g.Keys()}
 	} else if s.bond.replica && !mayAsk(question) {
 		answer = codec.Answer{Status: codec.CallRefused, Reason: fmt.Sprintf("a replica may not send %v", codec.TypeOf(question))}
+	} else if _, enrolls := question.(*codec.Enroll); s.bond.replica && !enrolls && logsDiffer(g.cfg.Log(), open.Log) {
+		answer = codec.Answer{Status: codec.CallUnavailable, Reason: "the group goes on with another log than this replica has"}
 	} else {
 		answer = g.cfg.Handler.Called(ctx, s.bond.name, question)
 	}

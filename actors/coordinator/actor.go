@@ -41,6 +41,9 @@ type (
 		Reply        *actor.Address // gets VotersStated and Done
 
 		Signed *Signed // for a replica; nil: the voters have to agree
+		// Patience is for a replica, where nobody reports the end of a bond. A session that stores nothing for so long asks its
+		// peers again, and they have as long to answer. Zero: it waits.
+		Patience time.Duration
 
 		afterState bool // an earlier session for this Want has chosen or fetched the state
 		optional   bool // State is set only to fetch differences, and the log would do

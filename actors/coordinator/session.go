@@ -31,6 +31,7 @@ type session struct {
 	plan        *catchup.Plan
 	started     time.Time
 	storedAt    time.Time // when blocks were last stored; at first, when the session started
+	doubtedAt   time.Time // see dropGone
 	publishedAt time.Time // when the view was last stored
 	reportedAt  time.Time // when the progress was last reported
 	reports     int
@@ -148,6 +149,9 @@ func (c *coordinator) aimAtHole(plan *catchup.Config, log storer.Filler) bool {
 // for their heads.
 func (c *coordinator) check() {
 	s := c.s
+	if c.dropGone(); c.s != s {
+		return
+	}
 	if s.search != nil {
 		c.searchOn(nil)
 	} else if s.want.Signed != nil {

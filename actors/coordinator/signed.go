@@ -67,3 +67,24 @@ func (g *Signed) choose(c *coordinator) {
 		c.step(catchup.RootAgreed{Blocks: g.Root.Blocks, Root: g.Root.Root})
 	}
 }
+
+// dropGone tells the plan of a stalled session which peers are gone, and ends the session if all are.
+func (c *coordinator) dropGone() {
+	s, now := c.s, c.Sched.Now()
+	if d := s.want.Patience; d == 0 || now.Sub(s.storedAt) < d || now.Sub(s.doubtedAt) < d {
+		return
+	}
+	if s.doubtedAt.After(s.storedAt) {
+		if len(s.offers) == 0 {
+			c.finish(errNoSource)
+			return
+		}
+		for _, p := range c.Network.Bonds() {
+			if _, offered := s.offers[p]; !offered && c.s == s {
+				c.lost(p)
+			}
+		}
+	}
+	s.doubtedAt = now
+	clear(s.offers) // so check asks for them
+}

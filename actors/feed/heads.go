@@ -34,6 +34,7 @@ type heads struct {
 	env     *actor.Env
 	replay  *replay.Actor
 	changed func()
+	counts  func(codec.Signed) bool // by the present voters, which are all that a new replica knows
 
 	list     []head                  // with rising indexes
 	portions map[codec.Index]portion // by the child's index, for the present list
@@ -105,7 +106,7 @@ func (h *heads) after(index codec.Index) portion {
 		return x
 	}
 	if entries, err := h.env.Ledger.Read(index+1, to, codec.MaxFeedBytes); err == nil { // otherwise they were pruned
-		if fits := h.upTo(index + codec.Index(len(entries))); fits.Claim.Index > index {
+		if fits := h.upTo(index + codec.Index(len(entries))); fits.Claim.Index > index && (fits.Claim == x.Claim || h.counts(fits.Signed)) {
 			x = portion{fits, codec.AppendEntries(nil, entries[:fits.Claim.Index-index])}
 		}
 	}

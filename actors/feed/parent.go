@@ -56,7 +56,7 @@ type parent struct {
 
 func newParent(a *Actor, env actor.Env, cfg Config) *parent {
 	p := &parent{Env: env, cfg: cfg, shared: a}
-	p.heads = heads{env: &p.Env, replay: cfg.Replay, changed: p.answerDue}
+	p.heads = heads{env: &p.Env, replay: cfg.Replay, changed: p.answerDue, counts: p.counts}
 	p.signer = signer{parent: p, prover: replica.NewProver(env.Ledger)}
 	p.herd = herd{parent: p}
 	return p
@@ -88,6 +88,11 @@ func (p *parent) view() *raft.View {
 		return v
 	}
 	return &raft.View{}
+}
+
+// counts reports whether a majority of the present voters is among the signers of a head that this node has verified.
+func (p *parent) counts(s codec.Signed) bool {
+	return replica.Judge(p.view().Config, p.cfg.Group, s, func(codec.PeerID, []byte, []byte) bool { return true }) == replica.Counts
 }
 
 // request answers a request, or keeps it until there is something to say.

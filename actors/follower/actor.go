@@ -64,7 +64,7 @@ type Config struct {
 	Anchors       func(codec.PeerID, *codec.Present) bool
 	LeaderChanged func(raft.LeaderIs)
 	// Revoked returns the error that stops the group because the leader refuses this replica, which has the log up to an index.
-	Revoked func(codec.Index) error
+	Revoked func(at codec.Index, why string) error
 }
 
 // View is what the follower publishes. It is immutable.
@@ -76,6 +76,7 @@ type View struct {
 	Excluded []codec.PeerID
 	Heads    uint64 // that were applied
 	Switches uint64 // of the parent
+	Fetching bool   // blocks arrive whose configurations Rights does not have yet
 
 	sources []codec.PeerID
 }

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	firstWitnesses = 3  // that are asked before all addresses are dialled
+	firstWitnesses = 3  // that are asked beside the voters, before all addresses are dialled
 	maxWitnesses   = 32 // that are asked afterwards
 	witnessTimeout = 5 * time.Second
 )
@@ -19,13 +19,13 @@ const (
 // that the replica was told to join, and then all that answer at their addresses.
 type anchor struct {
 	f       *follower
-	stated  codec.Configuration // the newest one that a witness has stated
+	stated  codec.Configuration // the newest one that witnesses have stated
 	found   []codec.PeerID      // that the replica was told to join, according to the last search
 	backoff replica.Backoff
 
-	round   int  // number of the running round or pause
-	running bool // one of both runs
-	ended   bool // the log has ended
+	hearing *replica.Hearing // of the running round; nil: there is none
+	running bool             // a round or the pause after it
+	ended   bool             // the log has ended
 	problem string
 }
 
@@ -58,15 +58,16 @@ func (a *anchor) need() {
 		return
 	}
 	a.running = true
-	a.round++
-	known, joined := a.known(), a.joined()
-	first := replica.Servers(known)
-	if len(first) == 0 {
-		first = slices.Clone(joined)
+	known := a.knownLog()
+	voters := replica.Voters(known)
+	others := slices.DeleteFunc(replica.Servers(known), func(p codec.PeerID) bool { return slices.Contains(voters, p) })
+	if len(voters) == 0 {
+		others = a.joined()
 	}
-	f.dice.Shuffle(len(first), func(i, j int) { first[i], first[j] = first[j], first[i] })
-	round := a.round
-	a.ask(first[:min(len(first), firstWitnesses)], func() {
+	f.dice.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	hearing := replica.NewHearing(known)
+	a.hearing = hearing
+	a.ask(append(voters, others[:min(len(others), firstWitnesses)]...), func() {
 		var addrs []string
 		for _, m := range known.Members {
 			if replica.Serves(m.Role) {
@@ -75,7 +76,7 @@ func (a *anchor) need() {
 		}
 		f.cfg.Network.Search(addrs, func(joined, found []codec.PeerID) {
 			f.Post(func() {
-				if a.found = joined; a.round == round {
+				if a.found = joined; a.hearing == hearing {
 					a.ask(found[:min(len(found), maxWitnesses)], a.pause)
 				}
 			})
@@ -83,30 +84,40 @@ func (a *anchor) need() {
 	})
 }
 
+// knownLog is known, with the ledger's log id if the replica knows no configuration.
+func (a *anchor) knownLog() codec.Configuration {
+	known := a.known()
+	if known.Log.IsZero() {
+		known.Log = a.f.Ledger.LogID()
+	}
+	return known
+}
+
 // pause ends the round.
 func (a *anchor) pause() {
-	a.round++
+	a.hearing = nil
 	a.f.After(a.backoff.Wait(a.f.dice), func() { a.running = false })
 }
 
 // ask asks witnesses at once. It calls otherwise if none tells anything new.
 func (a *anchor) ask(witnesses []codec.PeerID, otherwise func()) {
-	f, round, left := a.f, a.round, len(witnesses)
+	f, hearing, left := a.f, a.hearing, len(witnesses)
 	if left == 0 {
 		otherwise()
 	}
 	for _, p := range witnesses {
 		f.cfg.Network.Follow(p, &codec.Follow{Ask: codec.AskConfig}, witnessTimeout, func(m *codec.Feed, err error) {
 			f.Post(func() {
-				learned := false
+				if left--; a.hearing != hearing || a.ended {
+					return
+				}
 				if err == nil && m.Status == codec.FeedOK {
-					learned = a.take(p, m)
+					a.hear(p, m)
 				} else if a.known().Voters() == 0 {
 					a.problem = p.Short() + ": " + reason(m, err)
 				}
-				switch left--; {
-				case a.round != round:
-				case learned:
+				switch {
+				case a.take(hearing.Find(left == 0)):
 					a.backoff.Reset()
 					a.pause()
 				case left == 0:
@@ -124,38 +135,47 @@ func reason(m *codec.Feed, err error) string {
 	return cmp.Or(m.Reason, "it refuses")
 }
 
-// take takes the configuration of a witness, and reports whether the replica has learned something.
-func (a *anchor) take(p codec.PeerID, m *codec.Feed) bool {
-	f, known := a.f, a.known()
+// hear records the answer of a witness, if the replica believes it.
+func (a *anchor) hear(p codec.PeerID, m *codec.Feed) {
+	f, known := a.f, a.knownLog()
 	w := replica.Witness{Peer: p, Joined: slices.Contains(a.joined(), p), Anchored: m.Invitation.Invitation != "" && f.cfg.Anchors(p, &m.Invitation)}
-	if known.Log.IsZero() {
-		known.Log = f.Ledger.LogID()
-	}
-	kinship := replica.Relate(known, m.Config)
-	switch {
-	case a.ended:
-	case kinship == replica.Outdated:
-		if w.Believed(known) && m.Config.Index == known.Index {
-			a.problem = ""
+	if !w.Believed(known) {
+		if replica.Relate(known, m.Config) != replica.Outdated {
+			a.problem = p.Short() + " names other voters, but this replica does not know it as a server, and it has no invitation for servers " +
+				"that this replica knows: start it with one, or give this replica an empty directory and a new ticket"
 		}
-	case !w.Believed(known):
-		a.problem = p.Short() + " names other voters, but this replica does not know it as a server, and it has no invitation for servers " +
-			"that this replica knows: start it with one, or give this replica an empty directory and a new ticket"
-	case kinship == replica.Unrelated:
-		a.problem = p.Short() + " has a group of this name that was founded anew: move this replica's directory aside to follow that one"
-	case kinship == replica.Successor:
+		return
+	}
+	a.hearing.Add(p, m.Config)
+	if m.Config.Log == known.Log && m.Config.Index == known.Index {
+		a.stated, a.problem = replica.WithAddrs(a.stated, m.Config), "" // a server that lags may have withheld them
+		f.Network.Know(a.known().Members)
+	}
+}
+
+// take takes the result of the hearing, and reports whether the replica has learned something.
+func (a *anchor) take(x replica.Finding) bool {
+	f, known := a.f, a.knownLog()
+	x.Config = replica.WithAddrs(x.Config, known)
+	switch {
+	case len(x.Disputed) > 0:
+		a.problem = "these servers contradict each other about the voters: " + codec.ShortPeers(x.Disputed)
+	case x.Kinship == replica.Outdated, replica.Relate(known, x.Config) == replica.Outdated: // entries may have come meanwhile
+	case x.Kinship == replica.Unrelated:
+		a.problem = x.Witness.Short() + " has a group of this name that was founded anew: move this replica's directory aside to follow that one"
+	case x.Kinship == replica.Successor:
 		a.ended, a.problem = true, "the group was recovered or restored"
-		f.Logger.Warn("the group goes on with another log; this replica keeps its rows until it has the new ones", "peer", p, "log_id", m.Config.Log.Short())
-		f.Announce(LogEnded{Next: m.Config})
+		f.Logger.Warn("the group goes on with another log; this replica keeps its rows until it has the new ones", "peer", x.Witness, "log_id", x.Config.Log.Short())
+		f.Announce(LogEnded{Next: x.Config})
 		if f.cancel != nil {
 			f.cancel()
 		}
 		return true
 	default:
-		if err := f.Ledger.SetLogID(m.Config.Log); err != nil {
+		if err := f.Ledger.SetLogID(x.Config.Log); err != nil {
 			f.Fail(err)
 		}
-		a.stated, a.problem = m.Config, ""
+		a.stated, a.problem = x.Config, ""
 		f.child.Hurry(f.Sched.Now())
 		return true
 	}

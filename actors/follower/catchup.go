@@ -14,6 +14,9 @@ import (
 const (
 	maxSources = 4               // peers of one session
 	syncRetry  = 2 * time.Second // after a session that has failed, at most
+
+	firstPatience = time.Minute // see coordinator.Want; it doubles with each stall in a row, because the link may be very slow
+	maxStalls     = 4
 )
 
 // A stage says what a replica's catch-up waits for.
@@ -32,6 +35,8 @@ type catchUp struct {
 	stage      stage
 	want       coordinator.Want // of the last session
 	sources    []codec.PeerID
+	began      time.Time        // the last session
+	stalls     int              // long sessions that have failed since the last success
 	signed     codec.Checkpoint // the last one that a parent has sent
 	useless    bool             // it is too old for this replica
 	afterState bool             // the last session has brought the state, or the log behind the checkpoint is all that is missing
@@ -122,8 +127,8 @@ func (c *catchUp) start(w coordinator.Want) {
 			c.sources = append(c.sources, p)
 		}
 	}
-	w.Reply = f.Address()
-	c.stage, c.want = fetching, w
+	w.Reply, w.Patience = f.Address(), firstPatience<<min(c.stalls, maxStalls)
+	c.stage, c.want, c.began = fetching, w, f.Sched.Now()
 	f.publish()
 	f.cfg.Coordinator.Send(w)
 }
@@ -131,6 +136,11 @@ func (c *catchUp) start(w coordinator.Want) {
 // done goes on after a session.
 func (c *catchUp) done(m coordinator.Done) {
 	f := c.f
+	if m.Err == nil {
+		c.stalls = 0
+	} else if f.Sched.Now().Sub(c.began) > c.want.Patience {
+		c.stalls++
+	}
 	switch {
 	case c.want.Repair != nil && m.Err != nil:
 		f.cfg.Replay.Send(replay.Flush{})

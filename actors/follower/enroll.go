@@ -33,6 +33,12 @@ func (e *enroller) need(denier codec.PeerID) {
 	e.ask(denier, enrollTries)
 }
 
+// final reports whether a refusal comes from a leader that knows all that this replica knows. A deposed one does not, and
+// neither does that of another log.
+func (e *enroller) final(refusal codec.Answer) bool {
+	return refusal.Config.Log == e.f.Ledger.LogID() && refusal.Index >= e.f.store.last()
+}
+
 // enrollTries limits the calls after one denial.
 const enrollTries = 8
 
@@ -41,13 +47,15 @@ func (e *enroller) ask(server codec.PeerID, tries int) {
 	f.Network.Call(server, &codec.Enroll{}, actor.RequestTimeout, func(a codec.Answer, err error) {
 		f.Post(func() {
 			switch {
-			case err != nil || f.anchor.ended:
+			case f.anchor.ended:
+			case err != nil:
+				f.anchor.need() // it may lack the server's address
 			case a.Status == codec.CallOK:
 				e.problem = ""
 				f.child.Hurry(f.Sched.Now())
-			case a.Status == codec.CallRefused && f.cfg.Loaded:
+			case a.Status == codec.CallRefused && f.cfg.Loaded && e.final(a):
 				f.Logger.Warn("the leader refuses this replica", "peer", server, "why", a.Reason)
-				f.Fail(f.cfg.Revoked(f.store.last()))
+				f.Fail(f.cfg.Revoked(f.store.last(), a.Reason))
 			case a.Status == codec.CallRefused: // an operator may still admit it
 				e.problem = "the group refuses this replica: " + a.Reason
 			case tries == 0:

@@ -279,7 +279,7 @@ func (f *follower) extend(head codec.Claim, data []byte) (replica.Outcome, error
 		f.sync.fetchLog()
 		return replica.Fed, nil
 	case head.Index > last && len(entries) == 0:
-		return replica.Useless, errors.New("it has sent no entries")
+		return replica.Refused, errors.New("it has sent no entries")
 	case len(entries) > 0 && f.Ledger.Exhausted(f.Sched.Now()):
 		return replica.Useless, errors.New("this node's disk has no room for its entries")
 	}
@@ -302,6 +302,9 @@ func (f *follower) extend(head codec.Claim, data []byte) (replica.Outcome, error
 	return replica.Fed, nil
 }
 
+// maxHeardAge limits what the age of a head adds to the group's time, because nobody signs it.
+const maxHeardAge = 2 * replica.HeadEvery
+
 // headApplied is called when the rows have all entries of a head. Only a newer head makes the replica less stale.
 func (f *follower) headApplied(head codec.Claim, at time.Time) {
 	if f.applying = false; !head.After(f.applied) {
@@ -310,7 +313,7 @@ func (f *follower) headApplied(head codec.Claim, at time.Time) {
 	now := f.Sched.Now()
 	f.applied, f.appliedAt = head, at
 	f.heads++
-	f.cfg.State.Heard(head.Time+int64(replica.Age(now, at)), head.Index, now)
+	f.cfg.State.Heard(head.Time+int64(min(replica.Age(now, at), maxHeardAge)), head.Index, now)
 	if !f.cfg.Loaded && replica.Age(now, at) <= f.cfg.MaxLag {
 		if err := f.cfg.SetLoaded(); err != nil {
 			f.Fail(fmt.Errorf("record that the replica is loaded: %w", err))
@@ -325,7 +328,7 @@ func (f *follower) publish() {
 	now, before := f.Sched.Now(), cmp.Or(f.shared.View(), &View{})
 	v := &View{HeadAt: f.appliedAt, Parent: f.child.Parent(), Excluded: f.child.Excluded(now), Heads: f.heads, Switches: f.child.Switches(), sources: f.sync.sources}
 	v.Open, v.Members, v.Wait = f.cfg.Loaded && f.replayed, f.anchor.known(), cmp.Or(f.anchor.problem, f.enroller.problem, f.sync.problem(), f.problem)
-	v.Config, v.Rights = f.store.config(), f.store.config()
+	v.Config, v.Rights, v.Fetching = f.store.config(), f.store.config(), f.sync.stage == fetching
 	v.Leader, v.Term, v.Last, v.Commit = f.head.Leader, f.Ledger.HardState().Term, f.store.last(), max(f.store.last(), f.head.Index)
 	if !f.cfg.Loaded {
 		v.Rights = codec.Configuration{Restricted: true} // its rows may be old, so it serves nobody

@@ -31,6 +31,11 @@ func (v *Invitees) Replica(now time.Time, peer codec.PeerID) (g codec.Grant, ok 
 	return e.grant, true
 }
 
+// mayEnroll reports whether a peer has presented an invitation by which the leader would admit it as a replica.
+func (v *Invitees) mayEnroll(now time.Time, peer codec.PeerID) (ok bool) {
+	return v.replicas.get(peer) != nil && v.read(now, func(tx *state.Tx) { ok = v.enrollmentIn(tx, peer, nil).refusal == "" }) == nil && ok
+}
+
 // Anchors reports whether m proves that a peer could join as a voter, by an invitation for any number of nodes. A replica
 // that knows none of the present servers believes the configuration of such a peer.
 func (v *Invitees) Anchors(now time.Time, peer codec.PeerID, m *codec.Present) (ok bool) {
@@ -104,7 +109,7 @@ func (v *Invitees) enrollmentIn(tx *state.Tx, peer codec.PeerID, free places) en
 	return enrollment{grant: grant, needsRow: true, needsPlace: !admitted}
 }
 
-const replicaAdvice = "an operator can make a new ticket with `logmesh ticket --replica`"
+const replicaAdvice = "an operator can make a new ticket with `logmesh ticket --replica --right read`"
 
 // barred returns the reason for which a replica's own row keeps it out.
 func barred(peer codec.PeerID, row access.Replica) string {
@@ -138,11 +143,12 @@ func (r *Rules) enroll(f *Facts, peer codec.PeerID) (codec.Answer, Write) {
 	}
 	if w := &r.waiting; !w.has[peer] {
 		var e enrollment
+		var applied codec.Index
 		switch {
-		case !r.read(f, func(tx *state.Tx) { e = r.invitees.enrollmentIn(tx, peer, nil) }):
+		case !r.read(f, func(tx *state.Tx) { e, applied = r.invitees.enrollmentIn(tx, peer, nil), tx.Index }):
 			return wait("the leader cannot read its rows"), nil
 		case e.refusal != "":
-			return refuse(e.refusal), nil
+			return codec.Answer{Status: codec.CallRefused, Reason: e.refusal, Index: applied, Config: f.Rights.Public()}, nil
 		case !e.needsRow:
 			return codec.Answer{Status: codec.CallOK}, nil
 		case len(w.queue) < maxWaiting:

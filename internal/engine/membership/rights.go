@@ -84,7 +84,7 @@ func (r *Rules) checkRight(f *Facts, peer codec.PeerID, request codec.Message) c
 
 // Visible returns what a peer may know of a configuration: a stranger to a restricted group sees no addresses and rights.
 func (v *Invitees) Visible(now time.Time, rights codec.Configuration, peer codec.PeerID, config codec.Configuration) codec.Configuration {
-	if len(config.Members) > 0 && rights.Restricted && v.RightOf(now, rights, peer) == 0 {
+	if len(config.Members) > 0 && rights.Restricted && v.RightOf(now, rights, peer) == 0 && !v.mayEnroll(now, peer) {
 		return config.Public()
 	}
 	return config
