@@ -127,7 +127,7 @@ func TestReplicaIsNoMember(t *testing.T) {
 		}
 
 		for question, want := range map[codec.Message]codec.CallStatus{
-			&codec.Enroll{}: codec.CallOK, &codec.ReadIndex{}: codec.CallOK, &codec.Sign{}: codec.CallRefused,
+			&codec.Enroll{}: codec.CallOK, &codec.Sign{}: codec.CallRefused, &codec.ReadIndex{}: codec.CallUnavailable, // it has another log
 			&codec.Present{Invitation: "shops", Signature: make([]byte, 64)}: codec.CallRefused,
 		} {
 			answer, err := r.group.Call(t.Context(), a.id(), question)

@@ -149,7 +149,7 @@ func (c *coordinator) aimAtHole(plan *catchup.Config, log storer.Filler) bool {
 // for their heads.
 func (c *coordinator) check() {
 	s := c.s
-	if c.dropGone(); c.s != s {
+	if s.dropGone(c); c.s != s {
 		return
 	}
 	if s.search != nil {

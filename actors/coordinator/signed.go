@@ -69,8 +69,8 @@ func (g *Signed) choose(c *coordinator) {
 }
 
 // dropGone tells the plan of a stalled session which peers are gone, and ends the session if all are.
-func (c *coordinator) dropGone() {
-	s, now := c.s, c.Sched.Now()
+func (s *session) dropGone(c *coordinator) {
+	now := c.Sched.Now()
 	if d := s.want.Patience; d == 0 || now.Sub(s.storedAt) < d || now.Sub(s.doubtedAt) < d {
 		return
 	}

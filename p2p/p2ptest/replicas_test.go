@@ -85,15 +85,15 @@ func TestReplicasShareAnAddress(t *testing.T) {
 			all.Go(func() {
 				for ctx.Err() == nil {
 					if r.follow(ctx, server, 0, 30*time.Second) != nil {
-						time.Sleep(time.Second + rand.N(time.Second))
+						time.Sleep(time.Second + rand.N(time.Second)) // in a bubble
 					}
 				}
 			})
 		}
-		time.Sleep(8 * time.Second) // the rate of new connections would admit 128
+		time.Sleep(8 * time.Second) // in a bubble; the rate of new connections would admit 128
 		require.EqualValues(t, count, feed.replicas.Load())
 		member := w.fleetNode(1, port+count, w.link, &parent{}, server)
-		time.Sleep(2 * time.Minute) // the connection manager has had its turn
+		time.Sleep(2 * time.Minute) // in a bubble; the connection manager has had its turn
 		require.Equal(t, []codec.PeerID{member.net.ID()}, server.group.Bonds())
 		require.Len(t, server.net.Peers(), 1)
 		require.EqualValues(t, count, feed.bonds.Load())
@@ -106,15 +106,15 @@ func TestUnusedConnectionsOfReplicasEnd(t *testing.T) {
 		feed := &parent{}
 		server := w.fleetNode(0, port, w.link, feed, nil)
 		r := w.fleetNode(1, port, w.link, nil, server)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // in a bubble
 		require.Empty(t, r.net.Peers(), "it dials only for a request")
 		for range 5 {
 			require.NoError(t, r.follow(t.Context(), server, 0, 30*time.Second))
-			time.Sleep(9 * time.Second)
+			time.Sleep(9 * time.Second) // in a bubble
 		}
 		require.EqualValues(t, 1, feed.bonds.Load())
 		require.Len(t, r.net.Peers(), 1)
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * time.Second) // in a bubble
 		require.Empty(t, r.net.Peers())
 		require.Zero(t, feed.replicas.Load())
 
@@ -123,11 +123,11 @@ func TestUnusedConnectionsOfReplicasEnd(t *testing.T) {
 		gone, cancel := context.WithCancel(t.Context())
 		cancel()
 		for range 11 {
-			time.Sleep(5 * time.Second)
+			time.Sleep(5 * time.Second)                               // in a bubble
 			_, _ = r.group.Call(gone, server.net.ID(), &codec.Keys{}) // it uses the bond, and sends nothing
 		}
 		require.EqualValues(t, 1, feed.replicas.Load())
-		time.Sleep(6 * time.Second)
+		time.Sleep(6 * time.Second) // in a bubble
 		require.Zero(t, feed.replicas.Load())
 	})
 }

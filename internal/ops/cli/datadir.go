@@ -22,6 +22,7 @@ import (
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/secret"
 	"github.com/logmesh/logmesh/internal/ops/shell"
+	"github.com/logmesh/logmesh/status"
 )
 
 // dataDir is a node's directory, held by a lock while the node runs.
@@ -89,13 +90,16 @@ func (d *dataDir) removeNodeFile() error {
 
 // nothingToRun returns the error for a start without a group. It names the flags
 // that help.
-func nothingToRun(dir string) error {
+func (a *app) nothingToRun(dir string) error {
 	if err := datadir.Check(dir); err != nil {
 		return hinted(fmt.Errorf("the data directory: %w", err), "name another with --data DIR, or let this user read it")
 	}
 	run := shell.Line(programName(), "run", "--data", dir)
-	return hinted(usagef("nothing to run in %s: it holds no group", dir),
-		"`%s --found` founds one, `%[1]s --group-key FILE --join TICKET` joins one", run)
+	err := usagef("nothing to run in %s: it holds no group", dir)
+	if a.flags.role == status.RoleReplica {
+		return hinted(err, "`%s --role replica --join TICKET` follows one", run)
+	}
+	return hinted(err, "`%s --found` founds one, `%[1]s --group-key FILE --join TICKET` joins one", run)
 }
 
 // writable checks that files can be made in dir, or that it can be made itself.

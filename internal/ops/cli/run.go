@@ -105,7 +105,7 @@ func (a *app) run(ctx context.Context, f runFlags) error {
 		p.node.Logger.Debug("no memory limit is known; GOMEMLIMIT sets one", "err", memoryLimitErr)
 	}
 	if a.noGroup(p.node.Data) {
-		return nothingToRun(p.node.Data)
+		return a.nothingToRun(p.node.Data)
 	}
 	dir, err := openDir(p.node.Data)
 	if err != nil {
@@ -180,7 +180,7 @@ func (a *app) serve(ctx context.Context, p plan) (err error) {
 			return p.explain(err)
 		}
 		p.flags.http, p.httpAny = addr, false // keep the address after a repair
-		_ = l.Close() // a server that is closed before it serves leaves it open
+		_ = l.Close()                         // a server that is closed before it serves leaves it open
 		next, err := a.listenAPI(p)
 		if err != nil {
 			return err
