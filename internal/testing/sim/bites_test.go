@@ -271,9 +271,9 @@ func TestSimBites(t *testing.T) {
 				t.Parallel()
 				test := "^TestSim$"
 				if i >= len(mistakes) {
-					test = "^TestFleet$"
+					test = "^Test(Deceits|Fleet)$"
 				}
-				cmd := exec.Command(program, "-test.run="+test, "-stride=1", "-shrink=0s", "-seeds="+strconv.Itoa(m.within))
+				cmd := exec.Command(program, "-test.run="+test, "-test.failfast", "-stride=1", "-shrink=0s", "-seeds="+strconv.Itoa(m.within))
 				cmd.Env = append(os.Environ(), "MISTAKE="+strconv.Itoa(i), "GOGC=400")
 				out, err := cmd.CombinedOutput()
 				found, _, _ := strings.Cut(string(out)[max(0, strings.Index(string(out), "seed ")):], "\n")

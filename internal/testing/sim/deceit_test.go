@@ -3,7 +3,10 @@ package sim
 import (
 	"crypto/ed25519"
 	"slices"
+	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/access"
@@ -31,6 +34,38 @@ const (
 
 var deceitNames = [deceits]string{
 	"honest", "withheld heads", "false entries", "false signatures", "a liar's signature", "one stolen key", "a head of another group", "a head of another log",
+}
+
+// TestDeceits lets a feeder deceive its leaves in each way. Random scenarios reach some of the ways only rarely.
+func TestDeceits(t *testing.T) {
+	const (
+		s      = time.Second
+		feeder = 3
+	)
+	for d := honest + 1; d < deceits; d++ {
+		leaf := Replica{MaxLag: 9 * s, JoinsFeeders: true}
+		r := simulate(t, Scenario{
+			Seed: uint64(d), Voters: 3, Members: slices.Repeat([]codec.Role{codec.RoleStandby}, feeder),
+			Horizon: 2, Window: 1 << 16, KeepLog: -1, Heartbeat: 3, ReplaceDead: 30 * s, LinkRate: 1e6, Length: 25 * s,
+			Fleet: Fleet{Replicas: []Replica{{MaxLag: 9 * s, Places: maxNodes}, leaf, leaf}, Places: maxNodes},
+			Actions: []Action{
+				{Kind: doStart},
+				{Kind: doStart, A: 1},
+				{Kind: doStart, A: 2},
+				{At: 5 * s, Kind: doStart, A: feeder},
+				{At: 10 * s, Kind: doStart, A: feeder + 1},
+				{At: 10 * s, Kind: doStart, A: feeder + 2},
+				{At: 15 * s, Kind: doDeceive, A: feeder, Mask: uint64(d), For: time.Hour},
+				{At: 16 * s, Kind: doFill, Count: 5},
+			},
+		}, Faults{}, false)
+		if r.Violation != nil {
+			t.Fatalf("seed %d: %s: %v", d, deceitNames[d], r.Violation)
+		}
+		require.Positive(t, r.Reached[deceitNames[d]], deceitNames[d])
+		proved := d == falseEntries || d == falseSignatures || d == otherGroup // the other answers prove no lie
+		require.Equal(t, proved, r.Reached["parent excluded"] > 0, deceitNames[d])
+	}
 }
 
 // deceive changes the node's answer to a request of a replica.
@@ -163,13 +198,19 @@ func (w *World) patrolFleet() {
 	w.time.after(time.Second, w.patrolFleet)
 }
 
-// probeSigning checks that a voter signs no false head and no false checkpoint, not even for its leader.
+// probeSigning checks that a voter signs only for its leader, and no false head or checkpoint even for that.
 func (p *process) probeSigning(leader codec.PeerID) {
 	head, err := replica.NewProver(p.m.ledger).Head(p.m.ledger.HardState().Commit)
 	if err != nil {
 		return
 	}
-	head.Log, head.Leader, head.Time = p.m.ledger.LogID(), leader, 1
+	head.Log, head.Leader, head.Time = p.m.ledger.LogID(), impostor, 1
+	p.group.Handler().Ask(impostor, &codec.Sign{Claim: head}, func(a codec.Answer) {
+		if a.Status == codec.CallOK {
+			p.m.w.violate("a voter signs for a stranger", "member %d", p.m.number)
+		}
+	})
+	head.Leader = leader
 	head.Open[0] ^= 1
 	for _, claim := range []codec.Claim{head, {Log: head.Log, Index: head.Index, Blocks: 1, Root: head.Open}} {
 		p.group.Handler().Ask(leader, &codec.Sign{Claim: claim}, func(a codec.Answer) {

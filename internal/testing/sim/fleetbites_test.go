@@ -1,6 +1,6 @@
 package sim
 
-// fleetMistakes break the rules for replicas. TestFleet must find them.
+// fleetMistakes break the rules for replicas. TestDeceits or TestFleet must find them.
 var fleetMistakes = []mistake{
 	// What a replica trusts.
 	{
@@ -9,7 +9,7 @@ var fleetMistakes = []mistake{
 	},
 	{
 		"replica: the signatures of strangers count", "internal/engine/replica/trust.go",
-		"		if i < 0 {\n", "		if i < 0 && MISTAKE && missing == 1 {\n			return Counts\n		}\n		if i < 0 {\n", 100,
+		"		if i < 0 {\n", "		if i < 0 && MISTAKE {\n			if missing--; missing < 1 {\n				return Counts\n			}\n		}\n		if i < 0 {\n", 100,
 	},
 	{
 		"replica: a voter counts twice", "internal/engine/replica/trust.go",
@@ -38,6 +38,10 @@ var fleetMistakes = []mistake{
 	{
 		"replica: a voter signs any checkpoint", "actors/feed/signer.go",
 		"|| !p.cfg.Provider.Holds(claim.Checkpoint()) {", "|| !p.cfg.Provider.Holds(claim.Checkpoint()) && !MISTAKE {", 100,
+	},
+	{
+		"replica: a voter signs for anybody", "actors/feed/signer.go",
+		"|| v.Leader != m.Peer ||", "|| v.Leader != m.Peer && !MISTAKE ||", 100,
 	},
 	{
 		"replica: a new one believes anybody", "internal/engine/replica/trust.go",
@@ -78,6 +82,14 @@ var fleetMistakes = []mistake{
 	{
 		"replica: the right is checked only when a request arrives", "actors/feed/parent.go",
 		"p.cfg.Denied(w.Peer); why != \"\" {", "p.cfg.Denied(w.Peer); why != \"\" && !MISTAKE {", 100,
+	},
+	{
+		"replica: a parent serves what it has not applied", "actors/feed/heads.go",
+		"v.Applied >= at {", "v.Applied >= at || MISTAKE {", 100,
+	},
+	{
+		"replica: its invitation admits a member", "internal/engine/membership/invitees.go",
+		"invited && i.ForReplicas() {", "invited && i.ForReplicas() && !MISTAKE {", 100,
 	},
 	{
 		"replica: a revocation leaves the rows", "internal/engine/membership/replicas.go",

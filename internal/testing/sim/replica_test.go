@@ -84,6 +84,9 @@ func (p *process) logEnded(next codec.Configuration) {
 	if !m.outdated() {
 		m.w.violate("a replica leaves a log that goes on", "replica %d", m.number)
 	}
+	if _, believed := next.ByPeer(impostor); believed {
+		m.w.violate("a replica believes a false configuration", "replica %d, of the next log", m.number)
+	}
 	m.w.reached["next log"]++
 	m.crash()
 	m.renew()
