@@ -69,6 +69,15 @@
 // Half of the restricted groups then have a sequel. One node continues the group from its
 // directory or from a backup, invites others, and revokes them.
 //
+// # Replicas
+//
+// DrawFleet adds feeders and leaves, which crash, sleep through replacements of voters, lose their
+// rights, and follow a recovery. Feeders may deceive their leaves (see deceit), and an impostor states
+// false voters. A replica must store only committed entries, keep all that it has shown, and get nothing
+// behind its revocation. At the end it must be current, or have stopped if it has no right.
+//
+// # Mistakes
+//
 // TestSimBites makes deliberate mistakes in the program's own source, and a simulation
 // must find each.
 //

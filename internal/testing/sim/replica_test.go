@@ -270,8 +270,16 @@ func (w *World) replicaRights() {
 	}
 	for _, m := range w.replicas() {
 		for _, p := range w.lives() {
-			if has := p.group.RightOf(m.peer); has != m.right() && (has != 0 || !m.replica.Ephemeral) { // without a bond, nobody knows an ephemeral one
-				w.violate("a replica has another right", "replica %d may %v at member %d, not %v", m.number, has, p.m.number, m.right())
+			granted, may := m.right(), m.right()
+			switch {
+			case p.children[m.peer]:
+			case m.replica.Ephemeral: // without a bond, nobody knows it
+				granted, may = 0, 0
+			default: // it writes only over a replica's bond
+				may = min(may, codec.RightRead)
+			}
+			if grant, has := p.group.GrantOf(m.peer).Right, p.group.RightOf(m.peer); grant != granted || has != may {
+				w.violate("a replica has another right", "replica %d is granted %v and may %v at member %d, not %v and %v", m.number, grant, has, p.m.number, granted, may)
 			}
 		}
 	}
