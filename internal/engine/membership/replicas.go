@@ -143,9 +143,9 @@ func (r *Rules) enroll(f *Facts, peer codec.PeerID) (codec.Answer, Write) {
 	}
 	if w := &r.waiting; !w.has[peer] {
 		var e enrollment
-		var applied codec.Index
+		applied := r.state.Seen().Index // before the rows are read, so that it is no newer
 		switch {
-		case !r.read(f, func(tx *state.Tx) { e, applied = r.invitees.enrollmentIn(tx, peer, nil), tx.Index }):
+		case !r.read(f, func(tx *state.Tx) { e = r.invitees.enrollmentIn(tx, peer, nil) }):
 			return wait("the leader cannot read its rows"), nil
 		case e.refusal != "":
 			return codec.Answer{Status: codec.CallRefused, Reason: e.refusal, Index: applied, Config: f.Rights.Public()}, nil
