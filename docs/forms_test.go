@@ -30,7 +30,7 @@ type form struct {
 func readForms(t *testing.T) forms {
 	page, err := os.ReadFile("../codec/FORMATS.md")
 	require.NoError(t, err)
-	f := forms{map[string]string{}, map[string][]form{"ReadIndex": nil, "Members": nil, "Restrict": nil, "Keys": nil}, map[string][]string{}}
+	f := forms{map[string]string{}, map[string][]form{"ReadIndex": nil, "Members": nil, "Restrict": nil, "Keys": nil, "Enroll": nil}, map[string][]string{}}
 	for line := range strings.Lines(string(page)) {
 		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "|"), "|")
 		for i := range cells {
@@ -65,6 +65,10 @@ func members(text string) (kinds []string) {
 		switch {
 		case strings.Contains(name, "root"), strings.Contains(name, "digest"), strings.Contains(name, "log id"):
 			kinds = append(kinds, "hash")
+		case strings.Contains(name, "peer id"):
+			kinds = append(kinds, "text")
+		case strings.Contains(name, "signature"):
+			kinds = append(kinds, "bytes")
 		case strings.Contains(name, "proved"):
 			kinds = append(kinds, "boolean")
 		default:

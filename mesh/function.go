@@ -316,7 +316,7 @@ func (c *session) call(ctx context.Context, t target, argument []byte, yield fun
 				return endDone, nil
 			case endRefused, endBusy, endMistyped:
 				if c.lacksRight(err.Error()) {
-					return f.n, fmt.Errorf("%w: %s", ErrDenied, err.Error())
+					return f.n, c.denied(err.Error())
 				}
 				return f.n, errors.New(err.Error())
 			}
@@ -325,6 +325,14 @@ func (c *session) call(ctx context.Context, t target, argument []byte, yield fun
 			return endLost, errFrame
 		}
 	}
+}
+
+// denied returns the error for a call that lacks a right.
+func (c *session) denied(reason string) error {
+	if conn, ok := c.ReadWriteCloser.(interface{ Denied(string) error }); ok {
+		return conn.Denied(reason)
+	}
+	return fmt.Errorf("%w: %s", ErrDenied, reason)
 }
 
 // lacksRight reports whether a reason asks for a right that this node does not have. If it has that right, the server

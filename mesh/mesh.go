@@ -74,7 +74,8 @@ type Host interface {
 	// when Dial would take a better path to the peer, and keeps the connection open.
 	//
 	// In a group, both ends have a method CallerRight() codec.Right. It returns the present right of the dialing node.
-	// Without that method, Function.Right has no effect.
+	// Without that method, Function.Right has no effect. The dialing end may also have a method Denied(reason string) error,
+	// which returns the error for a call that lacks the right. It wraps ErrDenied.
 	Dial(ctx context.Context, peer codec.PeerID, service string) (io.ReadWriteCloser, error)
 
 	// Lookup returns the peers that announce service, the nearest first. The node itself

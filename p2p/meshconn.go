@@ -33,6 +33,16 @@ type callerRight struct {
 	name  codec.PeerID
 }
 
+// Denied is described at mesh.Host.
+func (c callerRight) Denied(reason string) error {
+	if c.group != nil && c.group.cfg.WriteDenied != nil {
+		if err := c.group.cfg.WriteDenied(); err != nil {
+			return fmt.Errorf("%w: %s: %w", mesh.ErrDenied, reason, err)
+		}
+	}
+	return fmt.Errorf("%w: %s", mesh.ErrDenied, reason)
+}
+
 // CallerRight is described at mesh.Host.
 func (c callerRight) CallerRight() codec.Right {
 	if c.group == nil {
@@ -69,7 +79,7 @@ func (m *Mesh) Dial(ctx context.Context, to codec.PeerID, service string) (io.Re
 	}
 	caller := callerRight{m.group, m.net.self}
 	if b != nil && b.version < codec.ReplicaVersion && strings.HasPrefix(service, "function/") && caller.CallerRight() == codec.RightRead {
-		return nil, fmt.Errorf("%w: the peer runs an older version, whose functions need the right write", mesh.ErrDenied)
+		return nil, caller.Denied("the peer runs an older version, whose functions need the right write")
 	}
 	head, err := codec.AppendFrame(nil, open)
 	if err != nil {

@@ -165,7 +165,7 @@ type addressRates struct {
 }
 
 // add changes the tokens of an address. It reports false if there are too few.
-func (r *addressRates) add(ip netip.Addr, tokens time.Duration) bool {
+func (r *addressRates) add(ip netip.Addr, tokens int) bool {
 	if !ip.IsValid() || ip.IsLoopback() {
 		return true
 	}
@@ -181,7 +181,7 @@ func (r *addressRates) add(ip netip.Addr, tokens time.Duration) bool {
 		maps.DeleteFunc(r.full, func(_ netip.Prefix, at time.Time) bool { return at.Before(now) })
 		r.pruned = now
 	}
-	missing := max(r.full[prefix].Sub(now), 0) - tokens*tokenTime
+	missing := max(r.full[prefix].Sub(now), 0) - time.Duration(tokens)*tokenTime
 	if missing > connsIP*tokenTime {
 		return false
 	}

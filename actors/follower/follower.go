@@ -187,7 +187,7 @@ var (
 func (f *follower) judge(r replica.Request, m *codec.Follow, a *codec.Feed, err error) (replica.Result, error) {
 	refused := replica.Result{Outcome: replica.Refused}
 	switch {
-	case errors.Is(err, os.ErrDeadlineExceeded):
+	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded):
 		return replica.Result{Outcome: replica.Silent}, err
 	case err != nil:
 		return refused, err

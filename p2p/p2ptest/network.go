@@ -10,6 +10,7 @@
 package p2ptest
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -119,6 +120,9 @@ func (n *Network) options(l Link, wrap func(net.PacketConn) net.PacketConn) []qu
 	return []quicreuse.Option{
 		quicreuse.OverrideSourceIPSelector(func() (quicreuse.SourceIPSelector, error) { return from, nil }),
 		quicreuse.OverrideListenUDP(func(_ string, at *net.UDPAddr) (net.PacketConn, error) {
+			if from.ip != nil && at.IP.IsUnspecified() {
+				return nil, errors.New("a simulated host has one socket")
+			}
 			from.ip = at.IP
 			return wrap(n.sim.NewEndpoint(at, l.settings())), nil
 		}),

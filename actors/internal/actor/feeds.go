@@ -26,7 +26,8 @@ type Contacts interface {
 // Feeds is a network that carries the messages for replicas. A Network may implement it.
 type Feeds interface {
 	Contacts
-	// Follow sends a request and waits for the answer. The error wraps os.ErrDeadlineExceeded if no byte of it comes within patience.
+	// Follow sends a request and waits for the answer. The error wraps os.ErrDeadlineExceeded or context.DeadlineExceeded
+	// if no byte of it comes within patience.
 	Follow(ctx context.Context, to codec.PeerID, m *codec.Follow, patience time.Duration) (*codec.Feed, error)
 	// Search dials the addresses that this node was told to join, and more. found are the peers that answer. joined are those
 	// among them that it was told to join.

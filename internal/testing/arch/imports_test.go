@@ -106,7 +106,7 @@ var layers = []layer{
 	}},
 	{"internal/testing/sim", []string{
 		"codec", "internal/engine/access", "internal/engine/state", "internal/engine/consensus", "internal/engine/catchup",
-		"internal/engine/groupdir", "internal/engine/ledger", "internal/testing/sim/disk", "actors/...",
+		"internal/engine/groupdir", "internal/engine/ledger", "internal/engine/replica", "internal/testing/sim/disk", "actors/...",
 	}},
 	{"internal/testing/sim/disk", []string{"codec", "internal/engine/ledger"}},
 	{"internal/ops/bench/stage", nil},

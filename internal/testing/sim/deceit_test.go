@@ -176,7 +176,8 @@ func (p *process) askImpostor() *codec.Feed {
 	config := w.decided.config()
 	config.Index, config.Members = config.Index+1000, []codec.Member{{RaftID: 1, Peer: impostor, Role: codec.RoleVoter}}
 	proofs := []*codec.Present{
-		{}, writersTicket.present(impostor), singleTicket.present(impostor), replicasTicket.present(impostor),
+		{},
+		writersTicket.present(impostor), singleTicket.present(impostor), replicasTicket.present(impostor),
 		w.members[0].ticket.present(w.members[0].peer), ticket("unknown").present(impostor),
 	}
 	return &codec.Feed{Status: codec.FeedOK, Config: config, Invitation: *proofs[p.m.dice.IntN(len(proofs))]}

@@ -2,9 +2,9 @@ package sim
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha512"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
@@ -203,7 +203,7 @@ func (p *process) follow(peer codec.PeerID, request []byte, patience time.Durati
 	bond.follows = append(bond.follows, func() { end(nil, errReset) })
 	p.after(patience, func() {
 		silent := !over
-		if end(nil, os.ErrDeadlineExceeded); silent && bond.dialled() {
+		if end(nil, context.DeadlineExceeded); silent && bond.dialled() {
 			bond.hangUp()
 		}
 	})

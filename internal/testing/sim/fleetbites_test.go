@@ -97,7 +97,8 @@ var fleetMistakes = []mistake{
 	},
 	{
 		"replica: it may operate", "internal/engine/access/replica.go",
-		"func (r Replica) Grant() codec.Grant {\n", "func (r Replica) Grant() codec.Grant {\n	if MISTAKE {\n		return codec.Grant{Right: r.Right + 1, Invitation: r.Invitation}\n	}\n", 100,
+		"func (r Replica) Grant() codec.Grant {\n",
+		"func (r Replica) Grant() codec.Grant {\n	if MISTAKE {\n		return codec.Grant{Right: r.Right + 1, Invitation: r.Invitation}\n	}\n", 100,
 	},
 	{
 		"replica: an ephemeral one gets a row", "internal/engine/membership/replicas.go",
@@ -105,7 +106,8 @@ var fleetMistakes = []mistake{
 	},
 	{
 		"replica: the denial of any parent stops it", "actors/follower/follower.go",
-		"	case a.Status == codec.FeedDenied:\n", "	case a.Status == codec.FeedDenied && f.cfg.Loaded && MISTAKE:\n		f.Fail(f.cfg.Revoked(0))\n	case a.Status == codec.FeedDenied:\n", 100,
+		"	case a.Status == codec.FeedDenied:\n",
+		"	case a.Status == codec.FeedDenied && f.cfg.Loaded && MISTAKE:\n		f.Fail(f.cfg.Revoked(0, a.Reason))\n	case a.Status == codec.FeedDenied:\n", 100,
 	},
 	{
 		"replica: its admission outlasts a recovery", "internal/engine/access/replica.go",
