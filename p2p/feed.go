@@ -145,7 +145,9 @@ func serveFeed(s *stream, _ codec.RaftOpen) network.StreamErrorCode {
 		if _, err := s.next(m); err != nil {
 			return codeProtocol
 		}
-		s.in = nil
+		if s.in = nil; s.bond.ctx.Err() != nil { // the stream's reset may come a moment later
+			return codeNotBonded
+		}
 		ctx, cancel := context.WithCancel(s.bond.ctx)
 		var answered atomic.Bool
 		done := make(chan struct{})
