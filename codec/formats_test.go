@@ -95,7 +95,7 @@ func eachField(visit func(name, key string, optional bool, typ reflect.Type)) {
 
 // messagesHash is a hash of all messages of LatestVersion: of their fields, and of
 // the limits of their frames.
-const messagesHash = "119cd7cb3f723e04c60011d14ba2ee2351fd7c4b188c9c9ee389c2a772c44a54"
+const messagesHash = "7363d9259faceb2add34a937a09a95333370392939c048c37e99ee945f25dad4"
 
 // A message must not change under one version: nodes of the commit before this one
 // would refuse it.

@@ -69,6 +69,8 @@ const (
 	TypeFeed   FrameType = 0x81
 	TypeSign   FrameType = 0x82
 	TypeEnroll FrameType = 0x83
+
+	TypeInvoke FrameType = 0x88
 )
 
 // frameTypes has every message's name and the greatest size of its body in bytes.
@@ -132,6 +134,8 @@ var frameTypes = map[FrameType]struct {
 	TypeFeed:   {"Feed", 2 << 20},
 	TypeSign:   {"Sign", 1 << 10},
 	TypeEnroll: {"Enroll", 1 << 10},
+
+	TypeInvoke: {"Invoke", 65 << 10},
 }
 
 func (t FrameType) String() string {

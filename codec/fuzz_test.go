@@ -63,6 +63,7 @@ func FuzzEnd(f *testing.F)                 { fuzzMessage(f, TypeEnd) }
 func FuzzJoin(f *testing.F)                { fuzzMessage(f, TypeJoin) }
 func FuzzLeave(f *testing.F)               { fuzzMessage(f, TypeLeave) }
 func FuzzPropose(f *testing.F)             { fuzzMessage(f, TypePropose) }
+func FuzzInvoke(f *testing.F)              { fuzzMessage(f, TypeInvoke) }
 func FuzzReadIndex(f *testing.F)           { fuzzMessage(f, TypeReadIndex) }
 func FuzzMembers(f *testing.F)             { fuzzMessage(f, TypeMembers) }
 func FuzzRemove(f *testing.F)              { fuzzMessage(f, TypeRemove) }

@@ -45,7 +45,7 @@ type (
 // LatestVersion returns the newest version of the protocol that this program speaks.
 // Two peers use the lower of their versions. A changed message needs a new version, and is
 // sent only to peers that speak it: FORMATS.md has the rules and the versions.
-func LatestVersion() uint64 { return ReplicaVersion }
+func LatestVersion() uint64 { return CallerVersion }
 
 // LinkVersion is the version that has the messages for far and slow links. FORMATS.md lists them.
 const LinkVersion = 7

@@ -29,6 +29,7 @@ const (
 var since = map[codec.FrameType]uint64{
 	codec.TypeReturn: 4, codec.TypeRestrict: codec.RestrictedVersion, codec.TypeSetRight: codec.RestrictedVersion, codec.TypeRevoke: codec.RestrictedVersion,
 	codec.TypePresent: codec.RestrictedVersion, codec.TypeKeys: codec.RestrictedVersion, codec.TypeSign: codec.ReplicaVersion, codec.TypeEnroll: codec.ReplicaVersion,
+	codec.TypeInvoke: codec.CallerVersion,
 }
 
 var errOlderPeer = errors.New("the peer runs an older version of the program")
@@ -47,7 +48,8 @@ func (g *Group) Call(ctx context.Context, to codec.PeerID, m codec.Message) (cod
 		defer cancel()
 	}
 	answer, err := g.call(ctx, p, m)
-	if _, once := m.(*codec.Propose); g.net.replica && !once && remoteCode(err) == codeNotBonded {
+	once := codec.TypeOf(m) == codec.TypePropose || codec.TypeOf(m) == codec.TypeInvoke
+	if g.net.replica && !once && remoteCode(err) == codeNotBonded {
 		answer, err = g.call(ctx, p, m) // no keeper has noticed the end of the bond
 	}
 	if err != nil {
@@ -65,6 +67,9 @@ func (g *Group) call(ctx context.Context, p peer.ID, m codec.Message) (answer co
 		return answer, err
 	}
 	if b.version < since[codec.TypeOf(m)] {
+		if codec.TypeOf(m) == codec.TypeInvoke { // after an error, the client would repeat it
+			return codec.Answer{Status: codec.CallRefused, Reason: "the leader " + b.name.Short() + " runs an older program, which takes no calls of readers"}, nil
+		}
 		return answer, errOlderPeer
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -128,7 +133,7 @@ func serveCall(s *stream, open codec.RaftOpen) network.StreamErrorCode {
 	gate, from, questions := g.strangers, io.Reader(s), []codec.Message{
 		&codec.Join{}, &codec.Leave{}, &codec.Propose{}, &codec.ReadIndex{}, &codec.Members{}, &codec.Remove{}, &codec.Promote{}, &codec.Transfer{},
 		&codec.Retarget{}, &codec.Return{}, &codec.Restrict{}, &codec.SetRight{}, &codec.Revoke{}, &codec.Present{}, &codec.Keys{},
-		&codec.Sign{}, &codec.Enroll{},
+		&codec.Sign{}, &codec.Enroll{}, &codec.Invoke{},
 	}
 	wide, entitled := g.calls, g.linked(s.bond.peer, (*link).entitled)
 	if s.bond.replica {

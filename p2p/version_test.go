@@ -112,3 +112,14 @@ func TestStrangerIsToldNothing(t *testing.T) {
 	require.NotContains(t, a.group.Bonds(), n.self)
 	_ = told
 }
+
+// An older leader would reset the stream of an Invoke, and the client would repeat it without end.
+func TestInvokeAtOlderLeader(t *testing.T) {
+	t.Parallel()
+	a := speaking(t, 1, versions{oldest: 1, newest: codec.CallerVersion - 1})
+	b := speaking(t, 2, versions{oldest: 1, newest: codec.LatestVersion()}, a)
+	answer, err := b.group.Call(t.Context(), a.id(), &codec.Invoke{Command: []byte{1}})
+	require.NoError(t, err)
+	require.Equal(t, codec.CallRefused, answer.Status)
+	require.Contains(t, answer.Reason, "runs an older program")
+}
