@@ -27,7 +27,7 @@ type Right = codec.Right
 
 // The rights.
 const (
-	RightRead    = codec.RightRead    // catch up, View, Watch, and consume the group's streams
+	RightRead    = codec.RightRead    // catch up, View, Watch, consume the group's streams, and call procedures for readers
 	RightWrite   = codec.RightWrite   // Update, Call, produce streams, and call and serve functions
 	RightOperate = codec.RightOperate // vote, and change members, rights, invitations and tokens
 )

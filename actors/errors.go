@@ -121,3 +121,8 @@ func (e *DiskFullError) Is(target error) bool { return target == state.ErrTempor
 type DeniedError membership.Denial
 
 func (e *DeniedError) Error() string { return (*membership.Denial)(e).Reason() }
+
+// Is tells a procedure's caller that it cannot use an Update.
+func (e *DeniedError) Is(target error) bool {
+	return target == state.ErrReader && e.Has == codec.RightRead && e.Need == codec.RightWrite //nolint:errorlint // it is never wrapped
+}

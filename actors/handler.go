@@ -211,7 +211,7 @@ func (h *Handler) Duplicate(err error) { h.g.send(&h.g.raft.Address, raft.Duplic
 func (h *Handler) Called(ctx context.Context, from codec.PeerID, m codec.Message) codec.Answer {
 	timeout := callTimeout
 	switch m.(type) { // the caller of a write or a strong read waits as long as this node is alive
-	case *codec.Propose:
+	case *codec.Propose, *codec.Invoke:
 		timeout = clientsession.AcceptTimeout
 	case *codec.ReadIndex:
 		timeout = readTimeout

@@ -11,6 +11,7 @@ import (
 	"github.com/logmesh/logmesh/actors/raft"
 	"github.com/logmesh/logmesh/actors/replay"
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/access"
 	"github.com/logmesh/logmesh/internal/engine/clientsession"
 	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/status"
@@ -25,6 +26,40 @@ func (g *Group) Begin(command []byte) (*Call, error) {
 		return nil, err
 	}
 	return g.client.Begin(command)
+}
+
+// BeginFor is like Begin for a caller that may be a reader. token is the right of its token, or 0 if it has none. The error matches
+// state.ErrReader if the caller may only read, and the command is no call of a procedure for readers.
+func (g *Group) BeginFor(token codec.Right, command []byte) (*Call, error) {
+	err := g.checkCommand(command)
+	if err == nil && token == codec.RightRead {
+		err = state.ErrReader
+	}
+	if err == nil {
+		return g.client.Begin(command)
+	}
+	if procedure, _ := state.CallOf(command); !errors.Is(err, state.ErrReader) || g.cfg.Rights[procedure] != codec.RightRead {
+		return nil, err
+	}
+	if err := state.CheckInvocation(command); err != nil {
+		return nil, err
+	}
+	return g.client.Invoke(command)
+}
+
+// identify is state.State.Identify.
+func (g *Group) identify(tx *state.Tx, peer codec.PeerID, token string) (codec.Caller, error) {
+	peer = cmp.Or(peer, g.cfg.Self)
+	c := codec.Caller{Peer: peer, Right: g.RightOf(peer), Invitation: g.GrantOf(peer).Invitation}
+	if token == "" {
+		return c, nil
+	}
+	t, err := access.FindToken(tx, g.cfg.Ledger.LogID(), token)
+	if err != nil {
+		return c, fmt.Errorf("%w: %w", state.ErrDenied, err)
+	}
+	c.Token, c.Right = t.Name, min(c.Right, t.Right)
+	return c, nil
 }
 
 // BeginThen is like Begin for a caller that does not wait. It calls done with the

@@ -65,12 +65,14 @@ func (g *Group) spawn() {
 	}
 	saver.Start(&g.saver, g.env("consensus"))
 
+	rules := membership.NewRules(cfg.Self, cfg.Ephemeral, g.invitees)
+	rules.Procedures = cfg.Rights
 	core := cfg.Raft
 	core.Tick = raft.TickEvery
 	g.raft.Start(g.env("consensus"), raft.Config{
 		Core: core, State: cfg.State, Role: cfg.Role, Addrs: cfg.Addrs, Archive: cfg.KeepLog < 0, Invited: cfg.Invitation != nil,
 		Start: raft.Start{FromList: cfg.FromList, Voters: cfg.Voters, Random: cfg.Random, Hold: cfg.Hold},
-		Rules: membership.NewRules(cfg.Self, cfg.Ephemeral, g.invitees), Write: g.writeRows,
+		Rules: rules, Write: g.writeRows,
 		Saver: &g.saver, Coordinator: &g.coordinator.Address, Provider: &g.provider.Address, Replay: &g.replay,
 		LeaderChanged: g.leaderChanged,
 		Removed:       func(at codec.Index, restricted bool) error { return &RemovedError{Index: at, Revoked: restricted} },
@@ -117,6 +119,9 @@ func (g *Group) nonce() uint64 {
 func (g *Group) newClient() *clientsession.Client {
 	return clientsession.New(clientsession.Config{
 		Propose: func(m *codec.Propose, done func(codec.Answer, error)) {
+			g.leader.ask(m, clientsession.AcceptTimeout, done)
+		},
+		Invoke: func(m *codec.Invoke, done func(codec.Answer, error)) {
 			g.leader.ask(m, clientsession.AcceptTimeout, done)
 		},
 		Overlap:   g.leader.proposalOverlap,

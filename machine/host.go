@@ -130,14 +130,14 @@ func (h *host) Watch(ctx context.Context, f func(View) error) error {
 func (h *host) Call(ctx context.Context, procedure string, argument []byte) ([]byte, error) {
 	around, writes := nested(), (*state.Tx)(nil)
 	if around != nil {
-		if tx, _, result, err := h.dryRun(procedure, argument, nil); err == nil && result == state.ResultOK {
+		if tx, _, result, err := h.dryRun(ctx, procedure, argument, nil); err == nil && result == state.ResultOK {
 			writes = tx // otherwise it is unknown what the procedure writes
 		}
 		if err := around.refuse(h, writes); err != nil {
 			return nil, err
 		}
 	}
-	request := (&state.Request{Procedure: procedure, Argument: argument}).Append(nil)
+	request := (&state.Request{Procedure: procedure, Argument: argument, Token: state.TokenOf(ctx).Secret}).Append(nil)
 	o, err := h.ask(ctx, request)
 	if err == nil && o.Result == state.ResultNotYet {
 		o, err = h.callLater(ctx, procedure, argument, request)
@@ -165,12 +165,13 @@ func (h *host) ask(ctx context.Context, request []byte) (state.Outcome, error) {
 
 // dryRun runs a procedure on this node's rows, without writing. tx is nil if this node does not know the procedure, or
 // has failed.
-func (h *host) dryRun(procedure string, argument []byte, reads *state.Reads) (tx *state.Tx, version uint64, result state.Result, err error) {
+func (h *host) dryRun(ctx context.Context, procedure string, argument []byte, reads *state.Reads) (tx *state.Tx, version uint64, result state.Result, err error) {
 	run := h.Machines().Procedures[procedure]
 	if run == nil {
 		return nil, 0, result, nil
 	}
 	tx, version, err = h.run(false, reads, func(tx *state.Tx) error {
+		tx.Rehearse(state.TokenOf(ctx).Secret)
 		result, _ = run(tx, argument)
 		return nil
 	})
@@ -248,7 +249,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 // had to wait for that.
 func (h *host) waitFor(ctx context.Context, procedure string, argument []byte) (waited bool, err error) {
 	for ; ; waited = true {
-		tx, version, result, err := h.dryRun(procedure, argument, new(state.Reads))
+		tx, version, result, err := h.dryRun(ctx, procedure, argument, new(state.Reads))
 		if tx == nil {
 			return waited, err
 		}

@@ -26,7 +26,7 @@ func Types(v View, procedure string) (argument, result reflect.Type) {
 func CallLocal(ctx context.Context, h Host, procedure string, argument []byte) (answer []byte, err error) {
 	answer, err = h.Call(ctx, procedure, argument)
 	if errors.Is(err, state.ErrOlder) {
-		err = h.Update(ctx, func(tx *Tx) (err error) {
+		err = fallBack(ctx, h, procedure, err, func(tx *Tx) (err error) {
 			answer, err = RunLocal(tx, procedure, argument)
 			return err
 		})

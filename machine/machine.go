@@ -53,6 +53,7 @@ type Machine struct {
 	tables     map[string]bool
 	procedures map[string]state.Procedure
 	types      map[string][2]reflect.Type // of the procedures' arguments and results
+	rights     map[string]*codec.Right    // the least rights of their callers
 
 	indexes //nolint:unused // package state uses it through an interface
 }
@@ -63,7 +64,10 @@ type indexes = state.Indexes //nolint:unused // Machine embeds it
 // New returns a machine. The name is part of the key of every row, so it must not change.
 // A group cannot run two machines with the same name.
 func New(name string) *Machine {
-	return &Machine{name: name, tables: map[string]bool{}, procedures: map[string]state.Procedure{}, types: map[string][2]reflect.Type{}}
+	return &Machine{
+		name: name, tables: map[string]bool{},
+		procedures: map[string]state.Procedure{}, types: map[string][2]reflect.Type{}, rights: map[string]*codec.Right{},
+	}
 }
 
 // A View is a consistent snapshot of a group's state. It is valid until the function that
@@ -146,8 +150,9 @@ type Host interface {
 // A Procedure is a function that runs on the group's leader. Procedures run one at a time,
 // so they never conflict.
 type Procedure[A, R any] struct {
-	name string
-	f    func(*Tx, A) (R, error)
+	name  string
+	f     func(*Tx, A) (R, error)
+	right codec.Right
 }
 
 // Define adds a procedure to m. It panics if m already has one with that name. Argument and
@@ -157,8 +162,8 @@ type Procedure[A, R any] struct {
 // once.
 //
 // If the leader runs another version of the program that lacks the procedure, or a field of the argument
-// or of a row that f reads or replaces, the caller's node runs f as an Update instead. If you change what a procedure
-// means, give it a new name.
+// or of a row that f reads or replaces, the caller's node runs f as an Update instead. The call fails
+// with the reason if f reads Tx.Caller, or the caller may only read. If you change what a procedure means, give it a new name.
 func Define[A, R any](m *Machine, name string, f func(tx *Tx, argument A) (R, error)) *Procedure[A, R] {
 	if err := cmp.Or(value.CheckType(reflect.TypeFor[A]()), value.CheckType(reflect.TypeFor[R]())); err != nil {
 		panic(fmt.Sprintf("machine %s: procedure %s: %v", m.name, name, err))
@@ -169,6 +174,8 @@ func Define[A, R any](m *Machine, name string, f func(tx *Tx, argument A) (R, er
 		panic(fmt.Sprintf("machine %s: procedure %s is defined twice", m.name, name))
 	}
 	m.types[name] = [2]reflect.Type{reflect.TypeFor[A](), reflect.TypeFor[R]()}
+	p := &Procedure[A, R]{m.name + "." + name, f, codec.RightWrite}
+	m.rights[name] = &p.right
 	run := func(tx *Tx, data []byte) ([]byte, error) {
 		var argument A
 		if err := value.Decode(data, &argument); err != nil {
@@ -182,6 +189,7 @@ func Define[A, R any](m *Machine, name string, f func(tx *Tx, argument A) (R, er
 	}
 	m.procedures[name] = func(tx *state.Tx, data []byte) (result state.Result, answer []byte) {
 		err := state.Protect(func() (err error) {
+			tx.Authorize(p.right)
 			if answer, err = runCall(&Tx{view{tx}}, data, run); err != nil {
 				return err
 			}
@@ -197,7 +205,7 @@ func Define[A, R any](m *Machine, name string, f func(tx *Tx, argument A) (R, er
 		}
 		return state.ResultRejected, value.EncodeError(err)
 	}
-	return &Procedure[A, R]{m.name + "." + name, f}
+	return p
 }
 
 // Call runs the procedure. It returns the result when the writes are committed and visible
@@ -211,7 +219,8 @@ func (p *Procedure[A, R]) Call(ctx context.Context, h Host, argument A) (R, erro
 	}
 	answer, err := h.Call(ctx, p.name, data)
 	if errors.Is(err, state.ErrOlder) {
-		err = h.Update(ctx, func(tx *Tx) (err error) {
+		err = fallBack(ctx, h, p.name, err, func(tx *Tx) (err error) {
+			tx.t.Authorize(p.right)
 			if r, err = p.f(tx, argument); err == nil {
 				if err = tx.t.Finish(); err != nil {
 					r = *new(R)

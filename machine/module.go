@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"slices"
 
+	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/internal/engine/value"
 )
@@ -52,7 +53,9 @@ func NewHost(b state.Backend) Host { return &host{Backend: b, turns: map[string]
 //
 // Deprecated: Only logmesh itself calls this. Use logmesh.Node.Join or machinetest.New.
 func Collect(machines []*Machine) (*state.Machines, error) {
-	all := &state.Machines{Names: map[string]bool{}, Procedures: map[string]state.Procedure{}, Types: map[string][2]reflect.Type{}}
+	all := &state.Machines{
+		Names: map[string]bool{}, Procedures: map[string]state.Procedure{}, Types: map[string][2]reflect.Type{}, Rights: map[string]codec.Right{},
+	}
 	for _, m := range machines {
 		all.Own = append(all.Own, m.name)
 	}
@@ -70,6 +73,7 @@ func Collect(machines []*Machine) (*state.Machines, error) {
 		for name, p := range m.procedures {
 			all.Procedures[m.name+"."+name] = guard(all, m.name+"."+name, p)
 			all.Types[m.name+"."+name] = m.types[name]
+			all.Rights[m.name+"."+name] = *m.rights[name]
 		}
 	}
 	machines = slices.Clone(machines)

@@ -26,6 +26,10 @@ func (r *raftActor) call(m Call) {
 		r.driver.Ask(m.Peer, q, func(a codec.Answer) { r.placer.transferAnswered(q, a); m.Reply(a) })
 		return
 	}
+	if q, ok := m.Message.(*codec.Invoke); ok {
+		r.execute(replay.Execute{Peer: m.Peer, Commands: [][]byte{q.Command}, Reply: m.Reply})
+		return
+	}
 	switch q, proposes := m.Message.(*codec.Propose); {
 	case !proposes:
 		r.driver.Ask(m.Peer, m.Message, m.Reply)

@@ -3,6 +3,7 @@ package machinetest
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -26,6 +27,7 @@ func New(machines ...*machine.Machine) machine.Host {
 	if err != nil {
 		panic("machinetest: " + err.Error()) // an empty store in memory
 	}
+	s.Identify = identify
 	g := &group{state: s, machines: all, executor: state.NewExecutor(s, all.Procedures), calls: map[uint64]chan state.Outcome{}}
 	nonce := state.Nonce(self, [codec.OpenNonce / 2]byte{})
 	if err := s.Apply(time.Now(), []codec.Entry{{Index: 1, Term: 1}}, nil); err != nil {
@@ -34,6 +36,28 @@ func New(machines ...*machine.Machine) machine.Host {
 	g.log([][]byte{codec.AppendCommand(nil, codec.Command{Payload: nonce[:]})})
 	g.executor.Lead(1, 2)
 	return machine.NewHost(g)
+}
+
+// WithCaller returns a context for calls that come from c, as Tx.Caller shows them. They fail if c lacks the right.
+// Other calls come from the peer "machinetest", with the right to operate.
+func WithCaller(ctx context.Context, c machine.Caller) context.Context {
+	text, _ := json.Marshal(callerText{string(c.Peer), c.Invitation, c.Token, uint8(c.Right)}) // strings and a number can always be encoded
+	return state.WithToken(ctx, state.Token{Secret: string(text), Right: c.Right})
+}
+
+// callerText carries a Caller in place of a token's secret.
+type callerText struct {
+	Peer, Invitation, Token string
+	Right                   uint8
+}
+
+func identify(_ *state.Tx, _ codec.PeerID, token string) (machine.Caller, error) {
+	if token == "" {
+		return machine.Caller{Peer: self, Right: codec.RightOperate}, nil
+	}
+	var c callerText
+	err := json.Unmarshal([]byte(token), &c)
+	return machine.Caller{Peer: codec.PeerID(c.Peer), Right: codec.Right(c.Right), Invitation: c.Invitation, Token: c.Token}, err
 }
 
 const (
@@ -60,6 +84,9 @@ func (g *group) Now() time.Time                { return time.Now() }
 func (g *group) Confirm(context.Context) error { return nil }
 
 func (g *group) Execute(ctx context.Context, request []byte) (state.Outcome, error) {
+	if procedure, _ := state.CallOf(request); procedure == "" && state.TokenOf(ctx).Right == codec.RightRead {
+		return state.Outcome{}, state.ErrReader
+	}
 	done, err := g.begin(request)
 	if err != nil {
 		return state.Outcome{}, err

@@ -91,13 +91,25 @@ func Changes(tx *state.Tx, limit int) (all []status.AccessChange) {
 
 type tokenContext struct{}
 
+// client is an HTTP client with a token.
+type client struct {
+	name  string
+	right codec.Right
+}
+
 // WithToken returns a context for requests of an HTTP client with a token.
-func WithToken(ctx context.Context, name string) context.Context {
-	return context.WithValue(ctx, tokenContext{}, name)
+func WithToken(ctx context.Context, name string, right codec.Right) context.Context {
+	return context.WithValue(ctx, tokenContext{}, client{name, right})
 }
 
 // TokenOf returns the name that was passed to WithToken, or an empty string.
 func TokenOf(ctx context.Context) string {
-	name, _ := ctx.Value(tokenContext{}).(string)
-	return name
+	c, _ := ctx.Value(tokenContext{}).(client)
+	return c.name
+}
+
+// TokenRightOf returns the right that was passed to WithToken, or 0.
+func TokenRightOf(ctx context.Context) codec.Right {
+	c, _ := ctx.Value(tokenContext{}).(client)
+	return c.right
 }

@@ -16,6 +16,7 @@ type Call struct {
 	begun   time.Time
 	then    func(state.Outcome)
 	done    chan state.Outcome // for Await
+	invokes bool               // see Invoke
 	late    bool               // the outcome matters after the caller has left; only the caller uses it
 	// guarded by Client.mu
 	seq      uint64
@@ -38,6 +39,12 @@ func (call *Call) due(now time.Time) bool {
 func (c *Client) Begin(command []byte) (*Call, error) {
 	done := make(chan state.Outcome, 1)
 	return c.add(&Call{command: command, done: done, then: func(o state.Outcome) { done <- o }})
+}
+
+// Invoke is like Begin for a caller that may only read. The command travels alone, in a codec.Invoke.
+func (c *Client) Invoke(command []byte) (*Call, error) {
+	done := make(chan state.Outcome, 1)
+	return c.add(&Call{command: command, invokes: true, done: done, then: func(o state.Outcome) { done <- o }})
 }
 
 // BeginThen is like Begin for a caller that does not wait. It calls done with the outcome, whose Err can be ErrExpired,

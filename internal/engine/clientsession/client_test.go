@@ -58,6 +58,9 @@ type fakeLeader struct {
 	calls    [][]codec.Command
 	answer   func(n int, commands []codec.Command) (codec.Answer, error) // nil: accept all
 
+	refusal string // of each Invoke
+	invoked int
+
 	unsendable error // set if a Propose is too large for a stream
 }
 
@@ -161,6 +164,7 @@ func newLeader(t *testing.T) *fakeLeader {
 	}
 	l.client = New(Config{
 		Propose: propose, Overlap: func() int { return 1 }, HasLeader: func() bool { return true }, Sched: scheduler{}, Logger: slog.New(slog.DiscardHandler),
+		Invoke:  func(m *codec.Invoke, done func(codec.Answer, error)) { go func() { done(l.invoke(m)) }() },
 		Refusal: func(a codec.Answer) error { return &refusedError{a.Reason} },
 		Nonce: func() [codec.OpenNonce]byte {
 			nonce++

@@ -19,6 +19,8 @@ type proposal struct {
 	codec.Propose
 	calls []*Call // one for each command; nil: it opens the client's session
 	size  int     // bytes of the commands
+	// invokes says that its only command travels in a codec.Invoke, outside the order of the others.
+	invokes bool
 
 	began  time.Time
 	queued int // bytes in flight when it began, with its own
@@ -42,6 +44,8 @@ type flights struct {
 	size   int         // bytes of all proposals
 	window int         // no proposal begins while size is above it
 	resume time.Time   // no proposal begins earlier
+	// invoked says that the last proposal was an Invoke.
+	invoked bool
 }
 
 // wait returns the time until the next proposal may begin. It returns false if an answer has to come first, which it always
@@ -63,10 +67,12 @@ func (f *flights) begin(p *proposal, now time.Time) {
 	f.number++
 	f.size += p.size
 	p.began, p.queued = now, f.size
-	if p.calls[0] != nil { // the opening of a session has no order
+	if f.invoked = p.invokes; p.calls[0] != nil && !p.invokes { // the opening of a session has no order
 		p.Number = f.number
-		if n := len(f.chain); n > 0 {
-			p.After = f.chain[n-1].Number
+		for _, earlier := range f.chain {
+			if !earlier.invokes {
+				p.After = earlier.Number
+			}
 		}
 	}
 	f.chain = append(f.chain, p)

@@ -25,7 +25,7 @@ func (c *Client) checkOverdue(now time.Time) {
 	for _, call := range c.pending {
 		switch {
 		case call == nil || call.proposed.IsZero() || call.proposed.After(limit):
-		case call == c.probe:
+		case call == c.probe || call.invokes: // a reader cannot send a probe
 			call.proposed = time.Time{}
 		default:
 			overdue, size = append(overdue, call), size+len(call.command)

@@ -56,11 +56,16 @@ func (c *Client) turn() {
 	c.flights.begin(p, now)
 	c.poke() // more may wait than fits
 	c.mu.Unlock()
-	c.cfg.Propose(&p.Propose, func(answer codec.Answer, err error) {
+	done := func(answer codec.Answer, err error) {
 		c.mu.Lock()
 		c.proposed(p, answer, err)
 		c.turn()
-	})
+	}
+	if p.invokes {
+		c.cfg.Invoke(&codec.Invoke{Command: p.Commands[0]}, done)
+	} else {
+		c.cfg.Propose(&p.Propose, done)
+	}
 }
 
 // batch collects the commands to propose now: those that were not accepted yet or wait too
@@ -79,7 +84,7 @@ func (c *Client) batch(now time.Time) *proposal {
 				nonce := c.cfg.Nonce()
 				c.opening = &nonce
 			}
-			c.openAt = now
+			c.openAt, p.invokes = now, !slices.ContainsFunc(c.queue, func(call *Call) bool { return !call.invokes })
 			p.add(nil, codec.AppendCommand(nil, codec.Command{Payload: c.opening[:]}))
 		}
 		return p
@@ -97,14 +102,18 @@ func (c *Client) batch(now time.Time) *proposal {
 	if c.single {
 		calls = []*Call{c.longestRefused(now)}
 	}
+	waits := func(invokes bool) bool {
+		return slices.ContainsFunc(calls, func(call *Call) bool { return call != nil && call.invokes == invokes && call.due(now) })
+	}
+	p.invokes = waits(true) && (!c.flights.invoked || !waits(false)) // the two kinds take turns
 	for _, call := range calls {
-		if call == nil || !call.due(now) {
+		if call == nil || !call.due(now) || call.invokes != p.invokes {
 			continue
 		}
 		data := codec.AppendCommand(nil, codec.Command{
 			Session: codec.SessionID(c.session.Load()), Seq: call.seq, Low: c.low, Payload: call.command,
 		})
-		if !p.add(call, data) {
+		if !p.add(call, data) || p.invokes {
 			break
 		}
 	}
@@ -142,7 +151,13 @@ func (c *Client) proposed(p *proposal, answer codec.Answer, err error) {
 			call.maybe = true
 		}
 	}
-	if !c.flights.end(p, accepted == len(p.calls), now) {
+	// The refusal of a reader concerns no other command.
+	alone := p.invokes && err == nil && answer.Status == codec.CallRefused
+	if !c.flights.end(p, accepted == len(p.calls) || alone, now) {
+		return
+	}
+	if alone {
+		c.refuseReader(p.calls[0], c.cfg.Refusal(answer))
 		return
 	}
 	var refused error // why the leader takes no commands; nil: it takes them, or there is no leader
@@ -194,4 +209,21 @@ func (c *Client) proposed(p *proposal, answer codec.Answer, err error) {
 	if accepted < len(p.calls) && (!c.single || !examined) {
 		c.flights.resume = now.Add(NoLeaderPause)
 	}
+}
+
+// refuseReader ends a call that the leader has refused. A nil call stands for the opening of the session, for which all readers wait.
+func (c *Client) refuseReader(call *Call, err error) {
+	if call != nil {
+		if c.remove(call) {
+			c.end(call, state.Outcome{Err: err, Maybe: call.uncertain()})
+		}
+		return
+	}
+	c.openAt = time.Time{}
+	c.queue = slices.DeleteFunc(c.queue, func(call *Call) bool {
+		if call.invokes {
+			c.end(call, state.Outcome{Err: err})
+		}
+		return call.invokes
+	})
 }

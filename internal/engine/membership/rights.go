@@ -18,6 +18,7 @@ var needs = map[codec.FrameType]codec.Right{
 	codec.TypeAvailabilityRequest: codec.RightRead,
 	codec.TypeFetch:               codec.RightRead,
 	codec.TypeReadIndex:           codec.RightRead,
+	codec.TypeInvoke:              codec.RightRead,
 	codec.TypePropose:             codec.RightWrite,
 	codec.TypeRemove:              codec.RightOperate,
 	codec.TypePromote:             codec.RightOperate,

@@ -56,6 +56,9 @@ type Write []byte
 
 // Rules has the rules of one node. One goroutine at a time may use them.
 type Rules struct {
+	// Procedures has the least right of the callers of each procedure in this node's program. Set it before the first request.
+	Procedures map[string]codec.Right
+
 	self      codec.PeerID
 	ephemeral bool // this node does not return after its end
 	invitees  *Invitees
@@ -67,6 +70,7 @@ type Rules struct {
 	versionsAt   time.Time               // when recordVersions looks again
 	versions     map[codec.RaftID]uint64 // see lastVersion
 	waiting      waiting
+	readers      readerLimits
 }
 
 // NewRules returns the rules of a node. ephemeral says that the node does not return after its end.
@@ -88,6 +92,8 @@ func (r *Rules) Ask(f *Facts, peer codec.PeerID, request codec.Message) (codec.A
 		return r.mayReturn(f, peer, q.RaftID), nil
 	case *codec.Enroll:
 		return r.enroll(f, peer)
+	case *codec.Invoke:
+		return r.readers.check(f, r.Procedures, peer, q), nil
 	case *codec.Restrict:
 		return r.prepareRestrict(f)
 	case *codec.Leave:

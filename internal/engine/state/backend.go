@@ -32,6 +32,7 @@ type Machines struct {
 	Names      map[string]bool
 	Procedures map[string]Procedure       // by machine.procedure
 	Types      map[string][2]reflect.Type // of their arguments and results
+	Rights     map[string]codec.Right     // the least rights of their callers
 	Index      func(prefix string) *Index // returns the index whose entries begin with prefix, or nil
 	Log        *slog.Logger               // gets the faults of the application's functions; nil: slog.Default
 	holders    holders

@@ -221,7 +221,8 @@ func (b *Batch) request(j *job) bool {
 	}
 	tx := NewTx(b.ahead.over(b.view), nil, false)
 	tx.Index, tx.Now, tx.hints, tx.schemas = b.view.At.Index, time.Unix(0, b.now).UTC(), b.hints, b.schemas.rows
-	tx.lines, tx.caller, tx.Exact, tx.state, tx.Offset = b.lines, j.from, true, b.state, b.calendar.Offset
+	tx.lines, tx.Exact, tx.state, tx.Offset = b.lines, true, b.state, b.calendar.Offset
+	tx.origin = origin{known: true, peer: j.from, token: q.Token}
 	b.tx = tx
 	b.mu.Unlock()
 	result, answer := func() (Result, []byte) {

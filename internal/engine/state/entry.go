@@ -84,6 +84,7 @@ func next(h Hash, entry, buf []byte) (Hash, []byte) {
 type Request struct {
 	Procedure string // empty: an Update
 	Argument  []byte
+	Token     string // the secret of the HTTP client for which the node calls the procedure, or empty
 
 	Version uint64 // of the state that the Update read
 	Reads   Reads
@@ -170,6 +171,9 @@ func (r *Reads) touches(s span) bool {
 func (q *Request) Append(b []byte) []byte {
 	b = appendBytes(b, q.Procedure)
 	if q.Procedure != "" {
+		if q.Token != "" {
+			b = appendBytes(append(b, tokenByte), q.Token)
+		}
 		return append(b, q.Argument...)
 	}
 	b = binary.AppendUvarint(b, q.Version)
@@ -192,6 +196,10 @@ func (q *Request) Append(b []byte) []byte {
 func (q *Request) parse(data []byte) error {
 	r := reader{rest: data}
 	if q.Procedure = string(r.bytes()); q.Procedure != "" {
+		if len(r.rest) > 0 && r.rest[0] == tokenByte {
+			r.byte()
+			q.Token = string(r.bytes())
+		}
 		q.Argument = r.rest
 		return r.err()
 	}

@@ -54,10 +54,10 @@ type Tx struct {
 	kept   map[string]time.Duration // the lifetimes with which SetLike has kept an expiry
 	checks []func()                 // see Defer
 
-	lines  *lines       // nil: the transaction does not run on the leader
-	caller codec.PeerID // the node that has called the procedure
-	local  *Machines    // of this node; nil: the transaction runs on the leader
-	state  *State       // nil: the transaction was made by NewTx alone
+	lines  *lines // nil: the transaction does not run on the leader
+	origin origin
+	local  *Machines // of this node; nil: the transaction runs on the leader
+	state  *State    // nil: the transaction was made by NewTx alone
 }
 
 // NewTx returns a transaction on rows. Reads are recorded in reads, unless it is nil.

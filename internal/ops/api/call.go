@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -10,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/access"
+	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/internal/engine/value"
 	"github.com/logmesh/logmesh/internal/ops/kv"
 	"github.com/logmesh/logmesh/machine"
@@ -36,11 +39,20 @@ func (s *Server) call(r *http.Request, body []byte) (any, error) {
 		return nil, fail(CodeDenied, "define a procedure of your own that uses the collection", "the procedures of locks and queues are for members only")
 	}
 	var of, to reflect.Type
+	var need codec.Right
 	if err := host.ViewLocal(r.Context(), func(v machine.View) error {
 		of, to = machine.Types(v, name)
+		need = cmp.Or(machine.StateTx(v).Local().Rights[name], codec.RightWrite)
 		return nil
 	}); err != nil {
 		return nil, err
+	}
+	if right := access.TokenRightOf(r.Context()); right != 0 {
+		if right < need {
+			return nil, tokenDenied(access.TokenOf(r.Context()), right, need)
+		}
+		secret, _ := bearerToken(r)
+		r = r.WithContext(state.WithToken(r.Context(), state.Token{Secret: secret, Right: right}))
 	}
 	if of == nil {
 		return nil, fail(CodeNoType, "ask a node whose program has it; its name is MACHINE.PROCEDURE",

@@ -10,6 +10,8 @@ import (
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/client"
+	"github.com/logmesh/logmesh/internal/engine/membership"
+	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/machine"
 )
 
@@ -73,11 +75,14 @@ func fail(code Code, hint, format string, args ...any) *Error {
 func asError(err error) *Error {
 	text := strings.TrimSuffix(err.Error(), ": "+context.DeadlineExceeded.Error()) // the cause precedes it
 	var coded *Error
+	var refused *logmesh.RefusedError
 	switch {
 	case errors.As(err, &coded):
 		return coded
 	case errors.As(err, new(*logmesh.UnknownOutcomeError)):
 		return fail(CodeUnknown, "read the key before writing again: the write may have happened, or may yet", "%s", text)
+	case errors.Is(err, state.ErrDenied), errors.Is(err, state.ErrReader):
+		return fail(CodeDenied, "nothing was changed", "%s", text)
 	case errors.As(err, new(*machine.RejectedError)):
 		return fail(CodeRejected, "", "%s", text)
 	case errors.Is(err, machine.ErrTooLarge):
@@ -86,7 +91,9 @@ func asError(err error) *Error {
 		return fail(CodeDenied, "nothing was changed", "%s", text)
 	case errors.As(err, new(*logmesh.UnknownMemberError)):
 		return fail(CodeNotFound, "`logmesh members` shows who is there", "%s", text)
-	case errors.As(err, new(*logmesh.RefusedError)):
+	case errors.As(err, &refused) && strings.HasPrefix(refused.Reason, membership.RateRefusal):
+		return fail(CodeBusy, "nothing was changed", "%s", refused.Reason)
+	case refused != nil, errors.Is(err, state.ErrOlder):
 		return fail(CodeRefused, "", "%s", text)
 	case errors.As(err, new(*logmesh.DiskFullError)):
 		return fail(CodeDiskFull, "nothing was changed; delete keys or free disk space on these nodes, and writes go on by themselves", "%s", text)

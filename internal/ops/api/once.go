@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/internal/ops/kv"
 	"github.com/logmesh/logmesh/machine"
 )
@@ -35,7 +36,7 @@ func requestID(r *http.Request) (string, error) {
 //
 // If the request has an id, its transaction also writes a row with the answer, and a repeat returns that answer.
 // A failure that says that nothing was changed gets a row, too: otherwise a late repeat could succeed after the client
-// has seen the failure.
+// has seen the failure. A reader cannot write that row.
 func (s groupStore) once(ctx context.Context, q *kv.Request, local func(*machine.Tx) (kv.Answer, error), failure func(condition int) error) ([]byte, error) {
 	a, err := kv.Answer{}, kv.ErrNeedsUpdate
 	if local == nil {
@@ -43,7 +44,10 @@ func (s groupStore) once(ctx context.Context, q *kv.Request, local func(*machine
 		a, err = s.send(ctx, q)
 	}
 	if errors.Is(err, kv.ErrNeedsUpdate) {
-		a, err = s.update(ctx, q, local)
+		cause := errors.Unwrap(err)
+		if a, err = s.update(ctx, q, local); cause != nil && (errors.Is(err, state.ErrNoCaller) || errors.Is(err, state.ErrReader)) {
+			return nil, cause
+		}
 	}
 	for i := 0; err != nil && q.Change != nil && i < len(q.Change.If); i++ {
 		if errors.Is(err, kv.ConditionError(i)) {
@@ -54,7 +58,10 @@ func (s groupStore) once(ctx context.Context, q *kv.Request, local func(*machine
 	unchanged := errors.As(err, new(*machine.RejectedError)) || errors.Is(err, &Error{Code: CodePrecondition}) || errors.Is(err, machine.ErrTooLarge)
 	if q.ID != "" && unchanged && !errors.Is(err, kv.ErrReused) {
 		text, _ := json.Marshal(asError(err)) // three strings can always be encoded
-		a, err = s.update(ctx, q, func(*machine.Tx) (kv.Answer, error) { return kv.Answer{Failure: text}, nil })
+		failed := err
+		if a, err = s.update(ctx, q, func(*machine.Tx) (kv.Answer, error) { return kv.Answer{Failure: text}, nil }); errors.Is(err, state.ErrReader) {
+			err = failed
+		}
 	}
 	switch {
 	case errors.Is(err, kv.ErrReused):
@@ -77,7 +84,7 @@ func (s groupStore) send(ctx context.Context, q *kv.Request) (a kv.Answer, err e
 	switch {
 	case errors.As(err, new(*logmesh.UnknownOutcomeError)):
 	case ctx.Err() == nil && (errors.As(err, new(*logmesh.DiskFullError)) || errors.As(err, new(*logmesh.DeniedError))):
-		return a, kv.ErrNeedsUpdate // an Update needs no entry for a repeat, nor to learn that the leader is of a release
+		return a, kv.NeedsUpdate(err) // an Update needs no entry for a repeat, nor to learn that the leader is of a release
 	case err == nil && q.ID != "" && len(a.Result) == 0:
 		if a, err = q.Kept(ctx, s.host); err != nil {
 			err = &logmesh.UnknownOutcomeError{Cause: err}

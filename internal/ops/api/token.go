@@ -57,9 +57,9 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request) (*http.Reques
 			return r, err
 		}
 		if need := requiredRight(r); right < need {
-			return r, fail(CodeDenied, "an operator can make another token: logmesh token new NAME --right "+need.String(), "the token %s may %v, not %v", name, right, need)
+			return r, tokenDenied(name, right, need)
 		}
-		return r.WithContext(access.WithToken(r.Context(), name)), nil
+		return r.WithContext(access.WithToken(r.Context(), name, right)), nil
 	}
 	if !s.node.AskToken && s.node.Token == "" || ok && (equalTokens(given, s.node.Token) || s.node.Instance != "" && equalTokens(given, directoryToken(s.node.Instance))) {
 		return r, nil
@@ -72,6 +72,10 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request) (*http.Reques
 	}
 	s.challenge(w, r, `, error="invalid_token"`)
 	return r, fail(CodeUnauthorized, "it is the one in the file that the node's --http-token-file names, or one of `logmesh token new`", "the token is wrong")
+}
+
+func tokenDenied(name string, right, need logmesh.Right) error {
+	return fail(CodeDenied, "an operator can make another token: logmesh token new NAME --right "+need.String(), "the token %s may %v, not %v", name, right, need)
 }
 
 // tokenWait is how long a node that lags may need to learn whether a token is valid.
@@ -139,7 +143,9 @@ func requiredRight(r *http.Request) logmesh.Right {
 		return logmesh.RightOperate
 	case r.Method == http.MethodGet || r.Method == http.MethodHead || route == "/v1/watch/ticket":
 		return logmesh.RightRead
-	case route == "/v1/kv" || route == "/v1/kv/{key}" || route == "/v1/transaction" || route == "/v1/call/{procedure}" || route == "/v1/mesh/call":
+	case route == "/v1/call/{procedure}": // Server.call checks the right of the procedure
+		return logmesh.RightRead
+	case route == "/v1/kv" || route == "/v1/kv/{key}" || route == "/v1/transaction" || route == "/v1/mesh/call":
 		return logmesh.RightWrite
 	}
 	return logmesh.RightOperate

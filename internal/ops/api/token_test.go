@@ -59,7 +59,7 @@ func TestTokenOfTheGroup(t *testing.T) {
 	}
 	needed := map[string]string{
 		"GET /v1/kv/a": "read", "HEAD /v1/live": "read", "PUT /v1/kv/a": "write", "POST /v1/kv": "write",
-		"POST /v1/transaction": "write", "POST /v1/call/bank.transfer": "write", "GET /v1/table": "read",
+		"POST /v1/transaction": "write", "POST /v1/call/bank.transfer": "read", "GET /v1/table": "read",
 		"GET /v1/watch": "read", "POST /v1/watch/ticket": "read", "POST /v1/mesh/call": "write",
 		"DELETE /v1/kv/a": "write", "POST /v1/members/remove": "operate", "POST /v1/access/token": "operate", "POST /v1/leave": "operate", "GET /debug/pprof/heap": "operate",
 	}

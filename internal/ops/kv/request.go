@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"strconv"
@@ -81,6 +82,14 @@ func (q *Request) run(tx *machine.Tx, procedure func(argument []byte) ([]byte, e
 // ErrNeedsUpdate says that the leader cannot carry out a request, and that nothing was changed.
 var ErrNeedsUpdate = errors.New("the request has to run in an Update")
 
+// NeedsUpdate returns an ErrNeedsUpdate with its cause.
+func NeedsUpdate(cause error) error { return needsUpdateError{cause} }
+
+type needsUpdateError struct{ error }
+
+func (e needsUpdateError) Unwrap() error      { return e.error }
+func (needsUpdateError) Is(target error) bool { return target == ErrNeedsUpdate } //nolint:errorlint // it is never wrapped
+
 // Send carries out the request on the leader, where it cannot conflict. A failure is not kept.
 // If the request has an ID and the result is empty, Kept returns the answer.
 func (q *Request) Send(ctx context.Context, h machine.Host) (result []byte, err error) {
@@ -91,10 +100,10 @@ func (q *Request) Send(ctx context.Context, h machine.Host) (result []byte, err 
 	// A Change goes to a procedure that the releases have. An unknown name would make them hand over the leadership.
 	result, err = h.Call(ctx, cmp.Or(q.Procedure, "logmesh.put"), state.Wrap(content))
 	if !errors.As(err, new(*machine.RejectedError)) && (errors.Is(err, state.ErrOlder) || errors.Is(err, machine.ErrTooLarge)) {
-		return nil, ErrNeedsUpdate
+		return nil, NeedsUpdate(err)
 	}
 	if q.ID != "" && errors.Is(err, state.ErrSlow) { // the releases have no time limit for such a call
-		return nil, ErrNeedsUpdate
+		return nil, NeedsUpdate(err)
 	}
 	return result, err
 }
@@ -115,12 +124,19 @@ func init() { state.OpenWrapper = openWrapper }
 // maxCopied limits a result that an entry has twice, as its answer and in the kept row, in bytes.
 const maxCopied = 256
 
+// maxID limits the id of a reader's request, in bytes.
+const maxID = 512
+
 // openWrapper is the leader's part of Send.
 func openWrapper(machineTx any, content []byte, procedure func(argument []byte) ([]byte, error)) ([]byte, error) {
 	tx := machineTx.(*machine.Tx)
 	var q Request
 	if err := value.Decode(content, &q); err != nil {
 		return nil, fmt.Errorf("%w: %w", state.ErrOlder, err)
+	}
+	// Any procedure can have a wrapper. A reader must write nothing with it but a small answer.
+	if (q.Change != nil || len(q.ID) > maxID || len(q.Hash) > sha256.Size) && machine.StateTx(tx).ByReader() {
+		return nil, fmt.Errorf("%w: a reader can only call procedures", state.ErrDenied)
 	}
 	a, err := q.Once(tx, func() (Answer, error) { return q.run(tx, procedure) })
 	if q.ID != "" && len(a.Result) > maxCopied {

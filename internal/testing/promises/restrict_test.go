@@ -82,6 +82,12 @@ func TestRestrictedGroup(t *testing.T) {
 	a = g.replace(a, old)
 	c := g.start("c", now, "--join", ticket)
 	use(c, second, tokens)
+	for i, answer := range []string{`"result"`, `"denied"`} { // the leader cannot read the token in a call
+		token, err := os.ReadFile(tokens[i])
+		require.NoError(t, err)
+		require.Contains(t, output(t, g.dir, "curl", "-s", "--noproxy", "*", c.Ready().API+"/v1/call/logmesh.put",
+			"-H", "Authorization: Bearer "+strings.TrimSpace(string(token)), "--json", `{"Key": "called", "Value": ""}`), answer)
+	}
 	for _, n := range []*node{a, c} {
 		for _, program := range []string{old, now} {
 			require.Regexp(t, `(?s)invitation +new +write .* 1 of 1.*invitation +old .*token +\w+ +read`, g.ask(program, n, "access"))
