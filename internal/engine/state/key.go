@@ -172,6 +172,12 @@ func appendText(b []byte, s string) []byte {
 	}
 }
 
+// TextEnd ends the encoding of each text.
+const TextEnd = "\x00\x01"
+
+// TextPrefix returns the beginning of the encodings of all texts that begin with s, and of no others.
+func TextPrefix(s string) string { return strings.TrimSuffix(string(appendText(nil, s)), TextEnd) }
+
 func parseText(s string) (text, rest string, err error) {
 	var parts []byte // of a text with zero bytes
 	for {

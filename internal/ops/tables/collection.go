@@ -132,6 +132,10 @@ type Selection struct {
 
 	// Index and By select the rows for which an Index has a value. A struct is a JSON array of its fields.
 	Index, By string
+
+	// Prefix leaves only the rows whose first field begins with this text. That is the field of the collection's own keys,
+	// if it has some. A key or a limit outside the prefix causes ErrOutside.
+	Prefix string
 }
 
 // errOf says that keys mean nothing without those of the collection.
@@ -139,9 +143,17 @@ var errOf = errors.New("the table has a collection for each of its own keys: nam
 
 // bounds returns the range of the stored keys from <= key < to.
 func (c *Collection) bounds(s Selection) (from, to string, err error) {
+	if from, to, err = c.namedBounds(s); err != nil || s.Prefix == "" {
+		return from, to, err
+	}
+	return c.narrow(s, from, to)
+}
+
+// namedBounds is bounds without the selection's Prefix.
+func (c *Collection) namedBounds(s Selection) (from, to string, err error) {
 	prefix := c.prefix()
 	from, to = prefix, state.End(prefix)
-	if s == (Selection{}) {
+	if s == (Selection{Prefix: s.Prefix}) {
 		return from, to, nil
 	}
 	if c.own > 0 && c.of == "" {
@@ -226,21 +238,24 @@ func (c *Collection) Records(v machine.View, s Selection, p Page) (rows []Record
 		return nil, false, err
 	}
 	prefix, begin := c.prefix(), c.prefix()
+	place, err := base64.RawURLEncoding.DecodeString(p.After)
+	if err != nil { // before the lookup: otherwise the error would tell whether a row outside the Prefix has the value
+		return nil, false, fmt.Errorf("after is not the id of a row: %w", err)
+	}
+	after, ok := strings.CutPrefix(c.table.prefix()+string(place), prefix)
+	if !ok && p.After != "" {
+		return nil, false, errors.New("after is not the id of a row of this collection")
+	}
 	var x *lookup
 	if s.Index != "" {
 		if x = c.lookup(v, s); x.from == "" {
 			return nil, false, nil
 		}
-		from, to, begin = x.from, state.End(x.from), x.from
+		from, to = x.entries(from)
+		begin = x.from
 	}
-	place, err := base64.RawURLEncoding.DecodeString(p.After)
-	if err != nil {
-		return nil, false, fmt.Errorf("after is not the id of a row: %w", err)
-	}
-	if after, ok := strings.CutPrefix(c.table.prefix()+string(place), prefix); ok {
-		from = max(from, begin+after+"\x00")
-	} else if p.After != "" {
-		return nil, false, errors.New("after is not the id of a row of this collection")
+	if ok {
+		from = min(max(from, begin+after+"\x00"), to)
 	}
 	size, tx := 0, machine.StateTx(v)
 	if to == from+"\x00" { // one row, which the cache may have
@@ -273,12 +288,13 @@ func (c *Collection) Records(v machine.View, s Selection, p Page) (rows []Record
 
 // Check returns the error that Records would return for some page of a selection. It reads rows only for an index.
 func (c *Collection) Check(v machine.View, s Selection) error {
-	_, _, err := c.bounds(s)
+	from, _, err := c.bounds(s)
 	if err != nil || s.Index == "" {
 		return err
 	}
 	if x := c.lookup(v, s); x.from != "" {
-		x.tx.Scan(x.from, state.End(x.from), false, func(entry string, stamp []byte) bool {
+		from, to := x.entries(from)
+		x.tx.Scan(from, to, false, func(entry string, stamp []byte) bool {
 			_, _, err = x.row(c.prefix()+entry[len(x.from):], stamp)
 			return err == nil
 		})
@@ -299,7 +315,7 @@ func (c *Collection) Changes(v machine.View, s Selection, after codec.Index, beh
 	tx := machine.StateTx(v)
 	tx.Read(from, to)
 	if s.Index != "" {
-		keys, known = c.lookup(v, s).changes(after, behind)
+		keys, known = c.lookup(v, s).changes(from, after, behind)
 		return keys, known, nil
 	}
 	keys, known = tx.KeysAfter(after, max(from, behind+"\x00"), to, MaxChanges)

@@ -115,6 +115,12 @@ func (x *lookup) search(first func(prefix string) string) (from, entry string) {
 // entry returns the key that the entry of a row has if the row has the value.
 func (x *lookup) entry(key string) string { return x.from + key[len(x.c.prefix()):] }
 
+// entries returns the range of the entries with the value, for the rows whose keys begin with rows.
+func (x *lookup) entries(rows string) (from, to string) {
+	from = x.entry(rows)
+	return from, state.End(from)
+}
+
 // get returns a row if the index has it under the value.
 func (x *lookup) get(key string) (data []byte, ok bool, err error) {
 	if x.from == "" {
@@ -164,8 +170,8 @@ func (x *lookup) programEntry(key string, data []byte) (entry string, err error)
 // maxIndexChanges limits the changed rows and entries that changes looks at. With more, a watcher reads its rows again.
 const maxIndexChanges = 16 * MaxChanges
 
-// changes is Collection.Changes for the rows that have the value, or had it.
-func (x *lookup) changes(after codec.Index, behind string) (keys []string, known bool) {
+// changes is Collection.Changes for the rows that have the value, or had it. Their keys begin with within.
+func (x *lookup) changes(within string, after codec.Index, behind string) (keys []string, known bool) {
 	prefix := x.c.prefix()
 	x.tx.Read(x.prefix, state.End(x.prefix))
 	entries, entriesKnown := x.tx.KeysAfter(after, x.prefix, state.End(x.prefix), maxIndexChanges)
@@ -195,7 +201,7 @@ func (x *lookup) changes(after codec.Index, behind string) (keys []string, known
 			keys = append(keys, key)
 		}
 	}
-	keys = slices.DeleteFunc(keys, func(key string) bool { return key <= behind })
+	keys = slices.DeleteFunc(keys, func(key string) bool { return key <= behind || !strings.HasPrefix(key, within) })
 	slices.Sort(keys)
 	keys = slices.Compact(keys)
 	return keys[:min(len(keys), MaxChanges)], true

@@ -60,20 +60,21 @@ type Row struct {
 
 // Query selects rows of a table.
 type Query struct {
-	Table Table
-	After []byte // the ID of a row: only rows behind it
-	Limit int    // of the rows
-	Bytes int    // of their keys and values together, unless the first one is larger
+	Table  Table
+	Prefix string // only rows whose ID begins with it: see IDPrefix
+	After  []byte // the ID of a row: only rows behind it
+	Limit  int    // of the rows
+	Bytes  int    // of their keys and values together, unless the first one is larger
 }
 
 // Rows returns rows in the order of their keys, and whether there are more.
 func Rows(v machine.View, q Query) (rows []Row, more bool) {
 	prefix := q.Table.prefix()
-	from, size := prefix, 0
+	from, to, size := prefix+q.Prefix, state.End(prefix+q.Prefix), 0
 	if len(q.After) > 0 {
-		from += string(q.After) + "\x00"
+		from = min(max(from, prefix+string(q.After)+"\x00"), to)
 	}
-	machine.StateTx(v).Scan(from, state.End(prefix), false, func(key string, data []byte) bool {
+	machine.StateTx(v).Scan(from, to, false, func(key string, data []byte) bool {
 		if more = len(rows) > 0 && (len(rows) >= q.Limit || size+len(key)+len(data) > q.Bytes); more {
 			return false
 		}
