@@ -66,18 +66,27 @@ func (c *Client) hasLeader(ctx context.Context, n *node, after time.Time) bool {
 	if n.ledAt.After(after) {
 		return true
 	}
+	if !c.askForLeader(ctx, n) {
+		return false
+	}
+	n.ledAt = time.Now()
+	return true
+}
+
+// askForLeader asks a node whether it is online and has a leader.
+func (c *Client) askForLeader(ctx context.Context, n *node) bool {
 	body, err := c.open(ctx, &attempt{node: n}, request{path: "/v1/status"})
+	scoped := errors.Is(err, ErrDenied)
+	if scoped { // the token may not read the status
+		body, err = c.open(ctx, &attempt{node: n}, request{path: "/readyz"})
+	}
 	if err != nil {
 		return false
 	}
 	defer body.Close() //nolint:errcheck // it is only read
 	var status struct{ Phase, Leader string }
 	text, err := io.ReadAll(io.LimitReader(body, transport.MaxAnswer))
-	if err != nil || json.Unmarshal(text, &status) != nil || status.Phase != "online" || status.Leader == "" {
-		return false
-	}
-	n.ledAt = time.Now()
-	return true
+	return err == nil && (scoped || json.Unmarshal(text, &status) == nil && status.Phase == "online" && status.Leader != "")
 }
 
 // progressReader is a body whose bytes are the progress of an attempt.

@@ -34,6 +34,7 @@ type Config struct {
 	// client begins with the first. The URL of a proxy may have its password: https://USER:PASSWORD@ops.example/logmesh.
 	Addrs []string
 	// Token is the output of `logmesh token new`, or the nodes' own token. Default: none.
+	// If it has a scope, Rows, By and Watch yield only its rows. Other tables, keys and procedures cause ErrDenied.
 	Token string
 	// Local lets nodes answer reads from their own rows, which is faster. A read then has all that this client has written
 	// or read, but may lack recent writes of others. Default: reads are linearizable.

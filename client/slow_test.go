@@ -92,6 +92,25 @@ func TestLargeWriteLeavesANode(t *testing.T) {
 	}
 }
 
+// A token with a scope may not read the status. Its large writes ask whether the node is ready.
+func TestSlowWriteWithAScope(t *testing.T) {
+	for leaderless, copies := range map[bool]int64{false: 1, true: 2} {
+		run(t, func(t *testing.T, g *group, c *client.Client) {
+			var writes atomic.Int64
+			g.leaderless.Store(leaderless)
+			g.proxy = func(w http.ResponseWriter, r *http.Request) bool {
+				if r.URL.Path == "/v1/status" {
+					http.Error(w, `{"code":"denied","error":"the token may not"}`, http.StatusForbidden)
+					return true
+				}
+				return r.Method == http.MethodPost && writes.Add(1) == 1 && hold(r, time.Minute)
+			}
+			require.NoError(t, c.Put(t.Context(), "a", large))
+			require.Equal(t, copies, writes.Load())
+		})
+	}
+}
+
 // The questions about the leader are no copies of the write.
 func TestSlowRefusalIsCertain(t *testing.T) {
 	run(t, func(t *testing.T, g *group, c *client.Client) {
