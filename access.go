@@ -39,6 +39,9 @@ type (
 	KeyStatus    = status.KeyStatus
 )
 
+// Scope limits a token to some tables, keys and procedures: see Group.NewScopedToken.
+type Scope = status.Scope
+
 // DeniedError says that a node lacks the right for something. Nothing was changed.
 type DeniedError = actors.DeniedError
 
@@ -285,6 +288,19 @@ func (g *Group) formerMembers(tx *state.Tx) []access.Return {
 // NewToken returns a token with which an HTTP client may use the API of each node, within a right. It is a secret, which
 // the group does not store. lasts is how long it is valid; 0: until Revoke.
 func (g *Group) NewToken(ctx context.Context, name string, r Right, lasts time.Duration) (string, error) {
+	return g.newToken(ctx, name, r, nil, lasts)
+}
+
+// NewScopedToken is NewToken for a part of the data. The API refuses each request outside the scope, whatever the right is.
+// Nodes of version 0.2.0 refuse the token. A scope limits HTTP clients only: members and replicas hold all rows.
+func (g *Group) NewScopedToken(ctx context.Context, name string, r Right, scope Scope, lasts time.Duration) (string, error) {
+	if err := access.CheckScope(scope); err != nil {
+		return "", refuse("%v", err)
+	}
+	return g.newToken(ctx, name, r, &scope, lasts)
+}
+
+func (g *Group) newToken(ctx context.Context, name string, r Right, scope *Scope, lasts time.Duration) (string, error) {
 	if err := checkAccessName(name); err != nil {
 		return "", err
 	}
@@ -292,8 +308,12 @@ func (g *Group) NewToken(ctx context.Context, name string, r Right, lasts time.D
 		return "", refuse("a token with the right %v, for %v", r, lasts)
 	}
 	secret := access.TokenPrefix + rand.Text()
-	t := access.Token{Name: name, Right: r, Log: g.member.Ledger.LogID()}
-	return secret, g.recordAccess(ctx, fmt.Sprintf("made the token %s with the right to %v", name, r), func(tx *state.Tx) error {
+	t := access.Token{Name: name, Right: r, Log: g.member.Ledger.LogID(), Scope: scope}
+	what := fmt.Sprintf("made the token %s with the right to %v", name, r)
+	if scope != nil {
+		what += ", only for " + scope.String()
+	}
+	return secret, g.recordAccess(ctx, what, func(tx *state.Tx) error {
 		if access.Taken(tx, t.Log, name) {
 			return nameTaken(name)
 		}
@@ -417,7 +437,7 @@ func (g *Group) Access(ctx context.Context) (out Access, err error) {
 			})
 		}
 		for _, t := range access.Tokens(tx, log) {
-			out.Tokens = append(out.Tokens, status.Token{Name: t.Name, Right: t.Right, Until: t.Until})
+			out.Tokens = append(out.Tokens, status.Token{Name: t.Name, Right: t.Right, Until: t.Until, Scope: t.Scope})
 		}
 		for _, r := range g.formerMembers(tx) {
 			out.Removed = append(out.Removed, status.RemovedMember{Peer: r.Peer, Right: r.Grant.Right, Invitation: r.Grant.Invitation, Until: r.Until})
@@ -439,26 +459,44 @@ func (g *Group) AccessLog(ctx context.Context, limit int) (out []AccessChange, e
 
 // TokenRight returns the name and the right of a token that NewToken made, as this node knows it now. A client of this
 // node may do no more than the node. A node that lags may not know a valid token yet: see CheckToken.
+// TokenRight rejects a token with a scope: see CheckScopedToken.
 func (g *Group) TokenRight(secret string) (name string, r Right, ok bool) {
-	var t access.Token
+	if t, ok := g.localToken(secret); ok && t.Scope == nil {
+		return t.Name, t.Right, true
+	}
+	return "", 0, false
+}
+
+// localToken returns a token that is valid by this node's rows.
+func (g *Group) localToken(secret string) (t access.Token, ok bool) {
 	err := g.ViewLocal(context.Background(), func(v machine.View) (err error) {
 		tx := machine.StateTx(v)
 		tx.Now = g.member.State.Latest(time.Now())
 		t, err = access.FindToken(tx, g.member.Ledger.LogID(), secret)
 		return err
 	})
-	return t.Name, t.Right, err == nil
+	return t, err == nil
 }
 
 // CheckToken is TokenRight, but it asks the leader before it refuses a token, and so does a node that has not joined the group
 // yet before it accepts one. The error is a *RefusedError with the reason if the token is not valid. Other errors are
 // those of View, and leave that open.
 func (g *Group) CheckToken(ctx context.Context, secret string) (name string, r Right, err error) {
-	if name, r, ok := g.TokenRight(secret); ok && g.hasJoined() {
-		return name, r, nil
+	name, r, scope, err := g.CheckScopedToken(ctx, secret)
+	if scope != nil {
+		return "", 0, refuse("the token is only for a part of the data")
+	}
+	return name, r, err
+}
+
+// CheckScopedToken is CheckToken, but it also accepts a token of NewScopedToken. The caller must then refuse each request
+// outside the scope. The scope is nil for a token of NewToken.
+func (g *Group) CheckScopedToken(ctx context.Context, secret string) (name string, r Right, scope *Scope, err error) {
+	if t, ok := g.localToken(secret); ok && g.hasJoined() {
+		return t.Name, t.Right, t.Scope, nil
 	}
 	if err := g.actors.WithQuorum(ErrNoLeader); errors.As(err, new(*NoQuorumError)) {
-		return "", 0, err
+		return "", 0, nil, err
 	}
 	var t access.Token
 	err = g.View(ctx, func(v machine.View) (err error) {
@@ -471,5 +509,5 @@ func (g *Group) CheckToken(ctx context.Context, secret string) (name string, r R
 		}
 		return nil
 	})
-	return t.Name, t.Right, err
+	return t.Name, t.Right, t.Scope, err
 }

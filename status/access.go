@@ -42,7 +42,8 @@ type Invitation struct {
 type Token struct {
 	Name  string      `json:"name"`
 	Right codec.Right `json:"right"`
-	Until time.Time   `json:"until,omitzero"` // zero: until it is revoked
+	Until time.Time   `json:"until,omitzero"`  // zero: until it is revoked
+	Scope *Scope      `json:"scope,omitempty"` // nil: all data
 }
 
 // AccessChange is a change of rights, invitations or tokens.

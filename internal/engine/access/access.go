@@ -56,6 +56,8 @@ type Token struct {
 	Right codec.Right
 	Until time.Time   // zero: for ever
 	Log   codec.LogID // as in Invitation
+
+	Scope *status.Scope `cbor:",omitempty"` // nil: all data
 }
 
 // keepChanges is how long the record keeps an entry.

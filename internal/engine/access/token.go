@@ -23,9 +23,17 @@ func tokenKey(secret string) string {
 	return hex.EncodeToString(sum[:])
 }
 
+// scopedKey precedes the key of a token with a scope. Version 0.2.0 would pass over the scope. It never computes such a
+// key, so it refuses the token. But it finds the row when it revokes by name, and when it clears the table.
+const scopedKey = "scoped "
+
 // AddToken adds a token.
 func AddToken(tx *state.Tx, secret string, t Token) {
-	tokens.set(tx, tokenKey(secret), t, timeUntil(tx, t.Until))
+	key := tokenKey(secret)
+	if t.Scope != nil {
+		key = scopedKey + key
+	}
+	tokens.set(tx, key, t, timeUntil(tx, t.Until))
 }
 
 // The reasons for which a token is not valid.
@@ -35,9 +43,14 @@ var (
 	ErrRestored = errors.New("the token has ended with a restore or a recovery of the group")
 )
 
-// FindToken returns a token that is valid in a log, or else the reason.
+// FindToken returns a token that is valid in a log, or else the reason. The caller must obey its Scope.
 func FindToken(tx *state.Tx, log codec.LogID, secret string) (Token, error) {
-	t, ok := tokens.get(tx, tokenKey(secret))
+	key := tokenKey(secret)
+	t, ok := tokens.get(tx, key)
+	if !ok {
+		t, ok = tokens.get(tx, scopedKey+key)
+		ok = ok && t.Scope != nil // a program that has written the row again may have dropped it
+	}
 	switch {
 	case !ok || !strings.HasPrefix(secret, TokenPrefix):
 		return Token{}, ErrUnknown

@@ -23,8 +23,9 @@ type AccessControl interface {
 	Revoke(ctx context.Context, name string) error
 	RevokeNodes(ctx context.Context, invitation string) error
 	NewToken(ctx context.Context, name string, r logmesh.Right, lasts time.Duration) (string, error)
+	NewScopedToken(ctx context.Context, name string, r logmesh.Right, scope logmesh.Scope, lasts time.Duration) (string, error)
 	TokenRight(secret string) (name string, r logmesh.Right, ok bool)
-	CheckToken(ctx context.Context, secret string) (name string, r logmesh.Right, err error)
+	CheckScopedToken(ctx context.Context, secret string) (name string, r logmesh.Right, scope *logmesh.Scope, err error)
 	KeyStatus(ctx context.Context) logmesh.KeyStatus
 	ConfirmClock(ctx context.Context, passed bool) (changed bool, err error)
 }
@@ -40,6 +41,8 @@ type AccessRequest struct {
 	Ephemeral   bool          `json:"ephemeral,omitempty"`           // invite
 	Replica     bool          `json:"replica,omitempty"`             // invite: it admits only replicas
 	RemoveNodes bool          `json:"remove_nodes,omitempty"`        // revoke: also remove the nodes that came by the invitation
+
+	Scope *logmesh.Scope `json:"scope,omitempty" refuse:"null"` // token: the part of the data that it is for
 }
 
 // Span is a length of time as text, as in 12h or 7d.
@@ -78,7 +81,7 @@ type AccessChanges struct {
 // accessFields has the fields of an AccessRequest that each route takes.
 var accessFields = map[string][]string{
 	"invite":   {"name", "right", "nodes", "expires", "for", "ephemeral", "replica"},
-	"token":    {"name", "right", "for"},
+	"token":    {"name", "right", "for", "scope"},
 	"set":      {"peer", "right", "for"},
 	"revoke":   {"name", "remove_nodes"},
 	"restrict": nil,
@@ -128,6 +131,10 @@ func (s *Server) newToken(r *http.Request, body []byte) (any, error) {
 	q, err := accessRequestOf(r, body)
 	if err != nil {
 		return nil, err
+	}
+	if q.Scope != nil {
+		token, err := s.node.Access.NewScopedToken(r.Context(), q.Name, q.Right, *q.Scope, time.Duration(q.For))
+		return Secret{Token: token}, err
 	}
 	token, err := s.node.Access.NewToken(r.Context(), q.Name, q.Right, time.Duration(q.For))
 	return Secret{Token: token}, err

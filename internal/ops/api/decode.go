@@ -26,7 +26,7 @@ const maxElements = MaxBatch / ItemBytes
 // takes little memory.
 //
 // A field is required unless it has the option omitempty. Null counts as an absent field, and letter case does not count
-// in names. A tag refuse:"null" or refuse:"zero" refuses a value that would count as absent, but that a client may mean otherwise.
+// in names. A tag refuse with "null", "zero" or both refuses a value that would count as absent, but that a client may mean otherwise.
 func decode(body []byte, hint string, into any) (err error) {
 	if !utf8.Valid(body) || bytes.IndexByte(body, 0) >= 0 || bytes.Contains(body, []byte("\ufeff")) { // as programs of Windows write it
 		if body, err = text.Decode(body); err != nil {
@@ -57,6 +57,9 @@ func decodeValue(from *jsontext.Decoder, to reflect.Value) error {
 	switch t := to.Type(); {
 	case t.Kind() == reflect.Struct:
 		return decodeStruct(from, to)
+	case t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.Struct:
+		to.Set(reflect.New(t.Elem()))
+		return decodeStruct(from, to.Elem())
 	case t.Kind() == reflect.Slice && t.Elem().Kind() != reflect.Uint8:
 		return decodeList(from, to)
 	}
@@ -142,11 +145,11 @@ type field struct {
 }
 
 func (f field) decode(from *jsontext.Decoder, to reflect.Value) error {
-	if from.PeekKind() == 'n' && !f.required && f.refuse != "null" {
+	if from.PeekKind() == 'n' && !f.required && !strings.Contains(f.refuse, "null") {
 		return from.SkipValue()
 	}
 	err := decodeValue(from, to)
-	if err == nil && f.refuse == "zero" && to.IsZero() {
+	if err == nil && strings.Contains(f.refuse, "zero") && to.IsZero() {
 		return fmt.Errorf("%s cannot be 0 or empty: give it a value, or leave it out", f.name)
 	}
 	return err

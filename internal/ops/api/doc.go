@@ -6,7 +6,7 @@
 // is lower. A token is one of the group's, or the node's own. Clients need one if the node has its
 // own, or listens neither on loopback nor on a Unix socket, which only its owner can use. /livez,
 // /readyz and the page, which asks for a token, need none. With a Certificate, the server speaks
-// TLS and HTTP/2.
+// TLS and HTTP/2. A token of the group may have a scope: scope.go has the routes that accept it.
 //
 // A key is the percent-decoded path after /v1/kv/. Slashes need no escape. Only a key of
 // dots (".", "a/../b") needs %2E, because HTTP clients resolve such paths themselves.

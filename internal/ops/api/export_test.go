@@ -8,6 +8,16 @@ import (
 // Statuses has the HTTP status of each code.
 var Statuses = statusOf
 
+// Operations returns each method of each route, as in "GET /v1/kv/{key}".
+func Operations() (all []string) {
+	for path, route := range routes {
+		for _, method := range route.methods {
+			all = append(all, method+" "+path)
+		}
+	}
+	return all
+}
+
 // RereadEvery is the least time between two reads of a certificate's files.
 const RereadEvery = rereadEvery
 

@@ -27,7 +27,7 @@ func requestID(r *http.Request) (string, error) {
 	if len(id) > maxRequestID || strings.ContainsFunc(id, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return "", fail(CodeBadRequest, "use a random one for each request, such as a UUID", "the %s has more than %d characters, or others than ASCII", requestHeader, maxRequestID)
 	}
-	return id, nil
+	return scopeOf(r).answerID(id), nil
 }
 
 // once carries out a request, and returns its result. The leader runs it, so that requests for the same rows do not
@@ -65,7 +65,7 @@ func (s groupStore) once(ctx context.Context, q *kv.Request, local func(*machine
 	}
 	switch {
 	case errors.Is(err, kv.ErrReused):
-		return nil, fail(CodeBadRequest, "use a new one for each request", "the %s %q was used for another request", requestHeader, q.ID)
+		return nil, fail(CodeBadRequest, "use a new one for each request", "the %s %q was used for another request", requestHeader, sentID(q.ID))
 	case err != nil:
 		return nil, err
 	case len(a.Failure) > 0:

@@ -36,7 +36,8 @@ func collectionOf(r *http.Request) (c collection, err error) {
 	case c.table.Machine == "" || c.table.Name == "":
 		return c, fail(CodeBadRequest, "GET /v1/tables lists the tables", "the parameters machine and table are needed")
 	}
-	return c, nil
+	c.rows.Prefix = scopeOf(r).prefix()
+	return c, scopeOf(r).checkTable(c.table)
 }
 
 // records returns a page of a table in JSON.
@@ -85,6 +86,8 @@ func tableError(err error) error {
 	switch {
 	case err == nil:
 		return nil
+	case errors.Is(err, tables.ErrOutside):
+		return fail(CodeDenied, "name keys that begin with the prefix of the token, or none for all of its rows", "%v", err)
 	case errors.As(err, new(*tables.UndescribedError)):
 		return fail(CodeNoType, "GET /v1/rows has the rows as text", "%v", err)
 	case errors.As(err, new(*tables.UncheckedError)):

@@ -192,6 +192,14 @@ func (s *Server) serve(w *answerWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if err = s.dispatch(w, r); err != nil && scopeOf(r) != nil {
+		return s.withoutDetails(err)
+	}
+	return err
+}
+
+// dispatch passes a request that is authorized to its route.
+func (s *Server) dispatch(w *answerWriter, r *http.Request) error {
 	body, err := s.readBody(w, r)
 	if err != nil {
 		return err

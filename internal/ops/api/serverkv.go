@@ -12,6 +12,7 @@ import (
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/ops/api/transport"
 	"github.com/logmesh/logmesh/internal/ops/kv"
+	"github.com/logmesh/logmesh/internal/ops/tables"
 )
 
 // serveKey handles requests for one key.
@@ -20,7 +21,7 @@ func (s *Server) serveKey(w http.ResponseWriter, r *http.Request, body []byte) e
 	if err != nil {
 		return fail(CodeBadRequest, "", "the key is not percent-encoded: %v", err)
 	}
-	if err := CheckKey(key); err != nil {
+	if err := cmp.Or(CheckKey(key), scopeOf(r).checkKey(tables.KeyValue, key)); err != nil {
 		return err
 	}
 	switch r.Method {
@@ -159,9 +160,9 @@ func (s *Server) putAll(r *http.Request, body []byte) (any, error) {
 	if err := decode(body, hint, &all); err != nil {
 		return nil, err
 	}
-	size := 0
+	size, sc := 0, scopeOf(r)
 	for _, item := range all.Items {
-		if err := CheckKey(item.Key); err != nil {
+		if err := cmp.Or(CheckKey(item.Key), sc.checkKey(tables.KeyValue, item.Key)); err != nil {
 			return nil, err
 		}
 		size += len(item.Key) + len(item.Value) + ItemBytes
@@ -202,7 +203,10 @@ func (s *Server) scanOf(r *http.Request) (q ScanQuery, err error) {
 	if q.Read, err = s.readOf(r); err != nil {
 		return q, err
 	}
-	q.Prefix, q.After = values.Get("prefix"), values.Get("after")
+	q.Prefix, q.After = cmp.Or(values.Get("prefix"), scopeOf(r).prefix()), values.Get("after")
+	if err := scopeOf(r).checkKey(tables.KeyValue, q.Prefix); err != nil {
+		return q, err
+	}
 	if !utf8.ValidString(q.Prefix) || !utf8.ValidString(q.After) || len(q.Prefix) > MaxKey || len(q.After) > MaxKey {
 		return q, fail(CodeBadRequest, "", "prefix and after must be UTF-8 of at most %d bytes", MaxKey)
 	}

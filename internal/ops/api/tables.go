@@ -1,11 +1,14 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/ops/tables"
@@ -44,6 +47,7 @@ func (s *Server) tables(r *http.Request, _ []byte) (any, error) {
 	err = groupStore{s.node.Tables}.view(r.Context(), read, func(v machine.View) {
 		all.Tables, all.Index = append(all.Tables, tables.List(v)...), v.Index()
 	})
+	all.Tables = slices.DeleteFunc(all.Tables, func(t tables.Table) bool { return !scopeOf(r).hasTable(t) })
 	return all, err
 }
 
@@ -64,17 +68,31 @@ func (s *Server) rows(r *http.Request, _ []byte) (any, error) {
 	if values.Has("key") && len(q.After) > 0 {
 		return nil, fail(CodeBadRequest, "", "select rows in one way: by key, or by after")
 	}
+	sc := scopeOf(r)
+	if err = sc.checkTable(q.Table); values.Has("key") {
+		err = sc.checkKey(q.Table, values.Get("key"))
+	}
+	if err != nil {
+		return nil, err
+	}
 	page := Rows{Rows: []tables.Row{}}
+	var wrong error
 	err = s.viewPage(r.Context(), read, func(v machine.View) {
 		page.Index = v.Index()
+		if sc.prefix() != "" {
+			var ok bool
+			if q.Prefix, ok, wrong = tables.IDPrefix(v, q.Table, sc.prefix()); !ok {
+				return
+			}
+		}
 		if !values.Has("key") {
 			rows, more := tables.Rows(v, q)
 			page.Rows, page.More = append(page.Rows, rows...), more
-		} else if row, ok := tables.Get(v, q.Table, values.Get("key")); ok {
+		} else if row, ok := tables.Get(v, q.Table, values.Get("key")); ok && strings.HasPrefix(string(row.ID), q.Prefix) {
 			page.Rows = append(page.Rows, row)
 		}
 	})
-	return page, err
+	return page, cmp.Or(err, tableError(wrong))
 }
 
 // Tables lists the tables of the group.

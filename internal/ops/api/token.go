@@ -36,7 +36,8 @@ func ReadToken(path string) (string, error) {
 
 // authorize checks the token of a request. A token of the group gives the right that it was made with. The node's own token,
 // and the proof that a client can read the node's directory, give all that the node may do. The sign of life and the
-// web page, which asks for the token, need none. authorize returns the request with the name of the group's token.
+// web page, which asks for the token, need none. authorize returns the request with the name and the scope of the
+// group's token.
 func (s *Server) authorize(w http.ResponseWriter, r *http.Request) (*http.Request, error) {
 	if isPublic(r.URL.Path) {
 		return r, nil
@@ -52,9 +53,17 @@ func (s *Server) authorize(w http.ResponseWriter, r *http.Request) (*http.Reques
 	}
 	given, ok := bearerToken(r)
 	if ok && strings.HasPrefix(strings.TrimLeft(given, `"'`), access.TokenPrefix) && s.node.Access != nil { // with quotes it is refused, not ignored
-		name, right, err := s.checkToken(w, r, given)
+		name, right, part, err := s.checkToken(w, r, given)
 		if err != nil {
 			return r, err
+		}
+		if part != nil {
+			sc := &scope{*part, name}
+			if err := sc.checkRoute(r); err != nil {
+				s.challenge(w, r, `, error="insufficient_scope"`)
+				return r, err
+			}
+			r = r.WithContext(withScope(r.Context(), sc))
 		}
 		if need := requiredRight(r); right < need {
 			return r, tokenDenied(name, right, need)
@@ -81,22 +90,22 @@ func tokenDenied(name string, right, need logmesh.Right) error {
 // tokenWait is how long a node that lags may need to learn whether a token is valid.
 const tokenWait = 2 * time.Second
 
-// checkToken returns the name and the right of a token of the group. Its errors tell nothing about the group, because the
-// client may be a stranger.
-func (s *Server) checkToken(w http.ResponseWriter, r *http.Request, token string) (string, logmesh.Right, error) {
+// checkToken returns the name, the right and the scope of a token of the group. Its errors tell nothing about the group,
+// because the client may be a stranger.
+func (s *Server) checkToken(w http.ResponseWriter, r *http.Request, token string) (string, logmesh.Right, *logmesh.Scope, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), tokenWait)
 	defer cancel()
-	name, right, err := s.node.Access.CheckToken(ctx, token)
+	name, right, part, err := s.node.Access.CheckScopedToken(ctx, token)
 	if refused, ok := errors.AsType[*logmesh.RefusedError](err); ok {
 		s.challenge(w, r, `, error="invalid_token"`)
-		return "", 0, fail(CodeUnauthorized, "an operator can make another one: logmesh token new NAME", "%s", refused.Reason)
+		return "", 0, nil, fail(CodeUnauthorized, "an operator can make another one: logmesh token new NAME", "%s", refused.Reason)
 	}
 	if err != nil {
 		w.Header().Set("Retry-After", "1")
-		return "", 0, fail(CodeNoLeader, "nothing was changed; try again, or ask another node",
+		return "", 0, nil, fail(CodeNoLeader, "nothing was changed; try again, or ask another node",
 			"this node cannot tell yet whether the token is valid: it is behind, or reaches no leader")
 	}
-	return name, right, nil
+	return name, right, part, nil
 }
 
 // bearerToken returns the token of a request, and whether it has one (RFC 9110, section 11.1).
@@ -121,6 +130,12 @@ func (s *Server) revoked(r *http.Request) bool {
 		return false
 	}
 	given, _ := bearerToken(r)
+	if scopeOf(r) != nil { // TokenRight rejects it
+		ctx, cancel := context.WithTimeout(r.Context(), tokenWait)
+		defer cancel()
+		_, _, _, err := s.node.Access.CheckScopedToken(ctx, given)
+		return err != nil
+	}
 	_, _, valid := s.node.Access.TokenRight(given)
 	return !valid
 }

@@ -25,8 +25,8 @@ func (knownTokens) TokenRight(secret string) (name string, r logmesh.Right, ok b
 }
 
 // The right of a token of the group limits each request, also on a node that asks for none.
-// CheckToken cannot tell about lmtok_later.
-func (k knownTokens) CheckToken(_ context.Context, secret string) (name string, r logmesh.Right, err error) {
+// CheckScopedToken cannot tell about lmtok_later.
+func (k knownTokens) CheckScopedToken(_ context.Context, secret string) (name string, r logmesh.Right, scope *logmesh.Scope, err error) {
 	name, r, ok := k.TokenRight(secret)
 	switch {
 	case secret == "lmtok_later":
@@ -34,7 +34,7 @@ func (k knownTokens) CheckToken(_ context.Context, secret string) (name string, 
 	case !ok:
 		err = &logmesh.RefusedError{Reason: "the token is unknown"}
 	}
-	return name, r, err
+	return name, r, nil, err
 }
 
 // A node that cannot tell about a token lets the client try again, and tells it nothing about the group.

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"net/http"
@@ -138,7 +139,7 @@ func (s *Server) transaction(r *http.Request, body []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := t.check(); err != nil {
+	if err := cmp.Or(t.check(), scopeOf(r).checkTransaction(&t)); err != nil {
 		return nil, err
 	}
 	memory := s.slots.decoded.lease(r)

@@ -305,12 +305,15 @@ func (a *pageToken) TokenRight(secret string) (name string, r logmesh.Right, ok 
 	return "page", logmesh.RightRead, secret == "lmtok_page" && !a.gone.Load()
 }
 
-func (a *pageToken) CheckToken(_ context.Context, secret string) (string, logmesh.Right, error) {
+func (a *pageToken) CheckScopedToken(_ context.Context, secret string) (string, logmesh.Right, *logmesh.Scope, error) {
+	if secret == "lmtok_scoped" {
+		return "oslo", logmesh.RightRead, &logmesh.Scope{Tables: []string{"shop.config"}}, nil
+	}
 	name, right, ok := a.TokenRight(secret)
 	if !ok {
-		return "", 0, &logmesh.RefusedError{Reason: "the token is unknown, was revoked or has ended"}
+		return "", 0, nil, &logmesh.RefusedError{Reason: "the token is unknown, was revoked or has ended"}
 	}
-	return name, right, nil
+	return name, right, nil, nil
 }
 
 // testRights: a restricted group shows the rights of its members. A token of the group that may read opens all of the
@@ -336,6 +339,9 @@ func testRights(t *testing.T, b *webtest.Browser) {
 	p := b.Page(t, node.URL, light)
 	p.Until("the token is asked for", `document.querySelector('#token').open`)
 	require.Contains(t, p.Text("#token-why"), "logmesh token new NAME")
+	p.Type("lmtok_scoped")
+	p.Key("Enter")
+	p.Until("a token with a scope is refused", `document.querySelector('#token').open && document.querySelector('#token-why').textContent.includes('oslo may not')`)
 	p.Type("lmtok_page")
 	p.Key("Enter")
 	p.Until("online", said("online"))

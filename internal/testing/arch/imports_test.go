@@ -30,7 +30,7 @@ var layers = []layer{
 	{"internal/engine/lanes", nil},
 	{"internal/engine/state", []string{"codec", "internal/engine/lanes", "internal/engine/value"}},
 	{"internal/engine/diff", []string{"codec", "internal/engine/state"}},
-	{"internal/engine/access", []string{"codec", "status", "internal/engine/state", "internal/engine/value"}},
+	{"internal/engine/access", []string{"codec", "status", "internal/engine/state", "internal/engine/text", "internal/engine/value"}},
 	{"internal/engine/state/disk", []string{"codec", "internal/engine/database", "internal/engine/memory", "internal/engine/state"}},
 	{"internal/engine/state/disk/disktest", []string{"internal/engine/database"}},
 	{"machine", []string{"codec", "internal/engine/state", "internal/engine/value"}},

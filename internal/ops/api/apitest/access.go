@@ -47,6 +47,11 @@ func (a *Access) NewToken(context.Context, string, logmesh.Right, time.Duration)
 	return "lmtok_new", a.Fail
 }
 
+// NewScopedToken is NewToken.
+func (a *Access) NewScopedToken(context.Context, string, logmesh.Right, logmesh.Scope, time.Duration) (string, error) {
+	return "lmtok_new", a.Fail
+}
+
 // KeyStatus returns one member.
 func (a *Access) KeyStatus(context.Context) logmesh.KeyStatus {
 	return logmesh.KeyStatus{Keys: []string{"0a0b0c0d"}, Members: []status.MemberKeys{{Peer: "peer", Keys: []string{}}}}
@@ -58,16 +63,16 @@ func (a *Access) TokenRight(secret string) (name string, r logmesh.Right, ok boo
 	return "shop", r, ok
 }
 
-// CheckToken is TokenRight, but cannot tell about lmtok_later.
-func (a *Access) CheckToken(_ context.Context, secret string) (name string, r logmesh.Right, err error) {
+// CheckScopedToken is TokenRight, but cannot tell about lmtok_later.
+func (a *Access) CheckScopedToken(_ context.Context, secret string) (name string, r logmesh.Right, scope *logmesh.Scope, err error) {
 	if secret == "lmtok_later" {
-		return "", 0, logmesh.ErrNoLeader
+		return "", 0, nil, logmesh.ErrNoLeader
 	}
 	name, r, ok := a.TokenRight(secret)
 	if !ok {
 		err = &logmesh.RefusedError{Reason: "the token is unknown, was revoked or has ended"}
 	}
-	return name, r, err
+	return name, r, nil, err
 }
 
 // ConfirmClock does nothing.

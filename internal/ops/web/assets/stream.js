@@ -43,9 +43,10 @@ export async function get(path, options = {}) {
     if (sent) headers.Authorization = `Bearer ${sent}`;
     const answer = await fetch(path, { ...options, headers, cache: 'no-store', redirect: 'error' });
     const challenge = answer.headers.get('WWW-Authenticate') ?? '';
-    if (answer.status !== 401 || !/^bearer\b/i.test(challenge)) return answer; // a proxy may want a login instead
+    const scoped = answer.status === 403 && challenge.includes('insufficient_scope'); // the token is for a part of the data
+    if ((answer.status !== 401 && !scoped) || !/^bearer\b/i.test(challenge)) return answer; // a proxy may want a login instead
     const { error, hint } = await answer.json().catch(() => ({}));
-    await newToken(sent, /\bscope=/.test(challenge) ? [error, hint].filter(Boolean).join('; ') : null);
+    await newToken(sent, scoped || /\bscope=/.test(challenge) ? [error, hint].filter(Boolean).join('; ') : null);
   }
 }
 
