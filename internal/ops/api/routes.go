@@ -170,12 +170,6 @@ func serveOptional(w http.ResponseWriter, r *http.Request, to http.Handler) erro
 //go:embed openapi.json
 var document []byte
 
-func (s *Server) openapi(w http.ResponseWriter, _ *http.Request, _ []byte) error {
-	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(document) // on an error the client has disconnected
-	return nil
-}
-
 // profileTime limits the time for one profile.
 const profileTime = 5 * time.Minute
 

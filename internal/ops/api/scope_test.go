@@ -206,7 +206,7 @@ func outside() map[string][]string {
 func TestEachRouteObeysTheScope(t *testing.T) {
 	answers := map[string]string{ // with a part of the answer, which ask has searched for hidden rows
 		"GET /": "<!doctype html>", "GET /assets/{file}": "<!doctype html>", "GET /livez": "200 ok", "GET /readyz": "503 not ready",
-		"GET /v1/openapi.json": `"/v1/call/{procedure}"`, "POST /v1/watch/ticket": `201 {"ticket"`,
+		"GET /v1/openapi.json": `"/v1/call/shop.report"`, "POST /v1/watch/ticket": `201 {"ticket"`,
 		"GET /v1/tables": `"tables":[{"machine":"shop","name":"config"},{"machine":"shop","name":"numbers"},` +
 			`{"machine":"shop","name":"sales"},{"machine":"shop","name":"stock"},{"machine":"shop","name":"tills"}]`,
 	}
@@ -240,6 +240,7 @@ func TestEachRouteObeysTheScope(t *testing.T) {
 		}
 		require.Contains(t, x.ask("caller", "POST /v1/watch/ticket"), "403")
 		require.Contains(t, x.ask("caller", "GET /v1/tables"), `"tables":[]`)
+		require.NotContains(t, x.ask("oslo", "GET /v1/openapi.json"), "report2")
 	})
 }
 
