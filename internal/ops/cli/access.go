@@ -2,7 +2,10 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -155,16 +158,32 @@ func (a *app) accessLog() *cobra.Command {
 
 func (a *app) tokenCommand() *cobra.Command {
 	q := api.AccessRequest{Right: logmesh.RightRead}
+	var scope logmesh.Scope
+	var prefixes []string
 	cmd := a.request(&cobra.Command{
 		Use:   "new NAME",
 		Short: "Print a new token",
 		Long: `Print a new token, with which HTTP clients use the API of each node. The group does not store it. ` + "`logmesh access revoke NAME`" + `
-ends it.`,
-		Example: "  (umask 077; logmesh token new shop --right write >shop.token)\n  sed 's/^/Authorization: Bearer /' shop.token | curl -H @- http://127.0.0.1:6171/v1/kv",
-		Args:    exactArgs("NAME"),
+ends it.
+
+--table, --prefix and --call give the token a scope: each request for anything else is refused. The key-value map is the
+table logmesh.kv. A scope limits HTTP clients only: members and replicas hold all rows.`,
+		Example: `  (umask 077; logmesh token new shop --right write >shop.token)
+  sed 's/^/Authorization: Bearer /' shop.token | curl -H @- http://127.0.0.1:6171/v1/kv
+  logmesh token new oslo --right read --table shop.config --prefix oslo/ --call shop.report`,
+		Args: exactArgs("NAME"),
 	}, func(ctx context.Context, c *api.Client, args []string) error {
 		q.Name = args[0]
+		if len(prefixes) > 1 || slices.Contains(prefixes, "") { // a variable of a script may be empty
+			return usagef("--prefix takes one text that is not empty: leave it out for all rows of the tables")
+		}
+		if scope.Prefix = strings.Join(prefixes, ""); len(scope.Tables)+len(prefixes)+len(scope.Calls) > 0 {
+			q.Scope = &scope
+		}
 		s, err := c.NewSecret(ctx, "token", q)
+		if e, ok := errors.AsType[*api.Error](err); ok && strings.Contains(e.Message, `unknown field "scope"`) {
+			return hinted(errors.New("this node runs an older program, which has no tokens with a scope"), "upgrade it, or ask another node")
+		}
 		if err != nil {
 			return err
 		}
@@ -173,6 +192,9 @@ ends it.`,
 	})
 	rightFlag(cmd, &q.Right, "what the clients may do: read, write or operate")
 	cmd.Flags().Var(&span{at: &q.For}, "for", "how long the token is valid (default: until it is revoked)")
+	cmd.Flags().StringArrayVar(&scope.Tables, "table", nil, "only this table, as `MACHINE.TABLE`; can be repeated")
+	cmd.Flags().StringArrayVar(&prefixes, "prefix", nil, "only the rows of these tables whose key begins with this `text`")
+	cmd.Flags().StringArrayVar(&scope.Calls, "call", nil, "only this procedure, as `MACHINE.PROCEDURE`; can be repeated")
 	return parent(&cobra.Command{Use: "token", Short: "Tokens for HTTP clients"}, cmd)
 }
 

@@ -3,6 +3,7 @@ package show
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,6 +23,9 @@ func Access(a logmesh.Access) *Table {
 		{Head: "LINK", Drop: 4},
 		{Head: "KEY", Drop: 5},
 	}}
+	if slices.ContainsFunc(a.Tokens, func(k status.Token) bool { return k.Scope != nil }) { // never dropped: the token would look like a full one
+		t.Columns = append(t.Columns, Column{Head: "SCOPE"})
+	}
 	for _, m := range a.Members {
 		if a.Restricted {
 			t.Add(m.Role.String(), m.Peer.Short(), m.Right.String(), moment(m.Ends), m.Invitation, "", link(m))
@@ -46,6 +50,9 @@ func Access(a logmesh.Access) *Table {
 	}
 	for _, k := range a.Tokens {
 		t.Add("token", k.Name, k.Right.String(), moment(k.Until))
+		if k.Scope != nil {
+			t.Rows[len(t.Rows)-1][len(t.Columns)-1] = Clean(k.Scope.String())
+		}
 	}
 	return t
 }
