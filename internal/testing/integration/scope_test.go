@@ -22,8 +22,11 @@ func TestScopedToken(t *testing.T) {
 	shop := machine.New("shop")
 	config := collections.NewMap[string, string](shop, "config")
 	set := func(tx *machine.Tx, key string) (bool, error) { config.Set(tx, key, "on"); return true, nil }
-	machine.Define(shop, "report", set)
-	reset := machine.Define(shop, "reset", set)
+	reset := machine.Define(shop, "reset", set).Right(logmesh.RightRead)
+	machine.Define(shop, "order", set)
+	machine.Define(shop, "report", func(tx *machine.Tx, part string) (bool, error) {
+		return set(tx, tx.Caller().Token+"/"+part)
+	}).Right(logmesh.RightRead)
 	g, ctx := logmeshtest.New(t, 2, shop), t.Context()
 	operator, other := g.Member(0), g.Member(1)
 	server := httptest.NewServer(admin.New(other.Node(), other, admin.Options{}))
@@ -45,12 +48,12 @@ func TestScopedToken(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 
-	scope := logmesh.Scope{Tables: []string{"shop.config"}, Prefix: "oslo/", Calls: []string{"shop.report"}}
-	token, err := operator.NewScopedToken(ctx, "oslo", logmesh.RightWrite, scope, 0)
+	scope := logmesh.Scope{Tables: []string{"shop.config"}, Prefix: "oslo/", Calls: []string{"shop.report", "shop.order"}}
+	token, err := operator.NewScopedToken(ctx, "oslo", logmesh.RightRead, scope, 0)
 	require.NoError(t, err)
 	name, right, got, err := other.CheckScopedToken(ctx, token)
 	require.NoError(t, err)
-	require.Equal(t, []any{"oslo", logmesh.RightWrite, &scope}, []any{name, right, got})
+	require.Equal(t, []any{"oslo", logmesh.RightRead, &scope}, []any{name, right, got})
 	name, right, ok := other.TokenRight(token)
 	require.Equal(t, []any{"", logmesh.Right(0), false}, []any{name, right, ok})
 	_, right, err = other.CheckToken(ctx, token)
@@ -62,10 +65,12 @@ func TestScopedToken(t *testing.T) {
 	defer c.Close()
 	_, err = reset.Call(ctx, operator, "bergen/door")
 	require.NoError(t, err)
-	_, err = client.Call[bool](ctx, c, "shop.report", "oslo/door")
+	_, err = client.Call[bool](ctx, c, "shop.report", "door")
 	require.NoError(t, err)
 	_, err = client.Call[bool](ctx, c, "shop.reset", "oslo/door")
 	require.ErrorIs(t, err, client.ErrDenied)
+	_, err = client.Call[bool](ctx, c, "shop.order", "oslo/tea")
+	require.ErrorContains(t, err, "may read, not write", "a scope adds nothing to the right")
 	require.ErrorIs(t, c.Put(ctx, "oslo/door", nil), client.ErrDenied)
 	table := client.Table[string, string]{Machine: "shop", Name: "config"}
 	_, _, err = table.Get(ctx, c, "bergen/door")
