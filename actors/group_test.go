@@ -55,7 +55,7 @@ func newLoneWith(t *testing.T, l *ledger.Ledger, s *actortest.State, net *actort
 	t.Helper()
 	x := &lone{t: t, net: net, state: s}
 	cfg := Config{
-		Self: actortest.Self, Group: actortest.Group, Ledger: l, State: x.state.State, Procedures: actortest.Procedures,
+		Self: actortest.Self, Group: actortest.Group, Ledger: l, State: x.state.State, Machines: &state.Machines{Procedures: actortest.Procedures},
 		Role: codec.RoleVoter, Addrs: func() []string { return nil }, Random: counting(0),
 		Logger: x.logs.Logger(),
 	}

@@ -99,7 +99,7 @@ func (x *mesh) make(i int, observer bool) *meshMember {
 		role = codec.RoleObserver
 	}
 	m.Group = New(Config{
-		Self: m.id, Group: actortest.Group, Ledger: l, State: m.state.State, Procedures: m.procedures, Role: role, Addrs: func() []string { return nil },
+		Self: m.id, Group: actortest.Group, Ledger: l, State: m.state.State, Machines: &state.Machines{Procedures: m.procedures}, Role: role, Addrs: func() []string { return nil },
 		Random: counting(byte(64 * i)),
 		Logger: actortest.Discard(),
 	})

@@ -16,6 +16,7 @@ import (
 	"github.com/logmesh/logmesh/internal/engine/consensus"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/ledger"
+	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
 // requireRemoved waits until the group has stopped because of a removal.
@@ -252,7 +253,7 @@ func TestMemberAsksForItsRole(t *testing.T) {
 			l := actortest.OpenLedger(t, actortest.Self)
 			require.NoError(t, groupdir.Found(l, actortest.Self, nil, 1, [codec.FoundingNonce]byte{1}))
 			g := New(Config{
-				Self: actortest.Self, Group: actortest.Group, Ledger: l, State: actortest.NewState(t).State, Procedures: actortest.Procedures, Role: role,
+				Self: actortest.Self, Group: actortest.Group, Ledger: l, State: actortest.NewState(t).State, Machines: &state.Machines{Procedures: actortest.Procedures}, Role: role,
 				Addrs: func() []string { return nil }, Random: func([]byte) {}, Logger: actortest.Discard(),
 			})
 			g.Start(net)

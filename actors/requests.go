@@ -11,7 +11,6 @@ import (
 	"github.com/logmesh/logmesh/actors/raft"
 	"github.com/logmesh/logmesh/actors/replay"
 	"github.com/logmesh/logmesh/codec"
-	"github.com/logmesh/logmesh/internal/engine/access"
 	"github.com/logmesh/logmesh/internal/engine/clientsession"
 	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/status"
@@ -38,7 +37,7 @@ func (g *Group) BeginFor(token codec.Right, command []byte) (*Call, error) {
 	if err == nil {
 		return g.client.Begin(command)
 	}
-	if procedure, _ := state.CallOf(command); !errors.Is(err, state.ErrReader) || g.cfg.Rights[procedure] != codec.RightRead {
+	if procedure, _ := state.CallOf(command); !errors.Is(err, state.ErrReader) || g.cfg.Machines.Rights[procedure] != codec.RightRead {
 		return nil, err
 	}
 	if err := state.CheckInvocation(command); err != nil {
@@ -48,18 +47,9 @@ func (g *Group) BeginFor(token codec.Right, command []byte) (*Call, error) {
 }
 
 // identify is state.State.Identify.
-func (g *Group) identify(tx *state.Tx, peer codec.PeerID, token string) (codec.Caller, error) {
-	peer = cmp.Or(peer, g.cfg.Self)
-	c := codec.Caller{Peer: peer, Right: g.RightOf(peer), Invitation: g.GrantOf(peer).Invitation}
-	if token == "" {
-		return c, nil
-	}
-	t, err := access.FindToken(tx, g.cfg.Ledger.LogID(), token)
-	if err != nil {
-		return c, fmt.Errorf("%w: %w", state.ErrDenied, err)
-	}
-	c.Token, c.Right = t.Name, min(c.Right, t.Right)
-	return c, nil
+func (g *Group) identify(tx *state.Tx, from state.Sender) (codec.Caller, error) {
+	peer := cmp.Or(from.Peer, g.cfg.Self)
+	return g.invitees.ForToken(tx, codec.Caller{Peer: peer, Right: g.RightOf(peer), Invitation: g.GrantOf(peer).Invitation}, from)
 }
 
 // BeginThen is like Begin for a caller that does not wait. It calls done with the

@@ -36,7 +36,7 @@ func (g *Group) spawn() {
 	})
 
 	cfg.State.Reports = g.client.Owns
-	executor := state.NewExecutor(cfg.State, cfg.Procedures)
+	executor := state.NewExecutor(cfg.State, cfg.Machines.Procedures)
 	executor.Operator = func(p codec.PeerID) (operates, restricted bool) {
 		return g.RightOf(p) == codec.RightOperate, g.Restricted()
 	}
@@ -66,7 +66,7 @@ func (g *Group) spawn() {
 	saver.Start(&g.saver, g.env("consensus"))
 
 	rules := membership.NewRules(cfg.Self, cfg.Ephemeral, g.invitees)
-	rules.Procedures = cfg.Rights
+	rules.Procedures = cfg.Machines.Rights
 	core := cfg.Raft
 	core.Tick = raft.TickEvery
 	g.raft.Start(g.env("consensus"), raft.Config{

@@ -171,7 +171,7 @@ func (h *host) dryRun(ctx context.Context, procedure string, argument []byte, re
 		return nil, 0, result, nil
 	}
 	tx, version, err = h.run(false, reads, func(tx *state.Tx) error {
-		tx.Rehearse(state.TokenOf(ctx).Secret)
+		tx.Rehearse(procedure, state.TokenOf(ctx).Secret)
 		result, _ = run(tx, argument)
 		return nil
 	})

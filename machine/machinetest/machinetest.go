@@ -51,12 +51,12 @@ type callerText struct {
 	Right                   uint8
 }
 
-func identify(_ *state.Tx, _ codec.PeerID, token string) (machine.Caller, error) {
-	if token == "" {
+func identify(_ *state.Tx, from state.Sender) (machine.Caller, error) {
+	if from.Token == "" {
 		return machine.Caller{Peer: self, Right: codec.RightOperate}, nil
 	}
 	var c callerText
-	err := json.Unmarshal([]byte(token), &c)
+	err := json.Unmarshal([]byte(from.Token), &c)
 	return machine.Caller{Peer: codec.PeerID(c.Peer), Right: codec.Right(c.Right), Invitation: c.Invitation, Token: c.Token}, err
 }
 

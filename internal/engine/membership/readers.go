@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/access"
 	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
@@ -74,9 +75,6 @@ func (r *readerLimits) check(f *Facts, procedures map[string]codec.Right, peer c
 	return r.count(f.Now, who)
 }
 
-// RateRefusal begins the reason for which the leader refuses a call that exceeds a limit.
-const RateRefusal = "too many calls of readers"
-
 // count counts a call, or returns its refusal.
 func (r *readerLimits) count(now time.Time, who reader) codec.Answer {
 	if r.each == nil {
@@ -88,12 +86,28 @@ func (r *readerLimits) count(now time.Time, who reader) codec.Answer {
 	}
 	own, ok := eachReader.next(r.each[who], now)
 	if !ok {
-		return refuse(fmt.Sprintf("%s: each may make %d a second; try again later", RateRefusal, eachReader.perSecond))
+		return refuse(fmt.Sprintf("%s: each may make %d a second; try again later", state.RateRefusal, eachReader.perSecond))
 	}
 	all, ok := allReaders.next(r.all, now)
 	if !ok {
-		return refuse(fmt.Sprintf("%s: all together may make %d a second; try again later", RateRefusal, allReaders.perSecond))
+		return refuse(fmt.Sprintf("%s: all together may make %d a second; try again later", state.RateRefusal, allReaders.perSecond))
 	}
 	r.each[who], r.all = own, all
 	return codec.Answer{}
+}
+
+// ForToken returns the caller of a procedure. node is the node that has sent the call, perhaps for a client with a token.
+func (v *Invitees) ForToken(tx *state.Tx, node codec.Caller, from state.Sender) (codec.Caller, error) {
+	if from.Token == "" {
+		return node, nil
+	}
+	t, err := access.FindToken(tx, v.log(), from.Token)
+	if err != nil {
+		return codec.Caller{}, fmt.Errorf("%w: %w", state.ErrDenied, err)
+	}
+	if t.Scope != nil && !slices.Contains(t.Scope.Calls, from.Procedure) {
+		return codec.Caller{}, fmt.Errorf("%w: the token %s may not call %s", state.ErrDenied, t.Name, from.Procedure)
+	}
+	node.Token, node.Right = t.Name, min(node.Right, t.Right)
+	return node, nil
 }

@@ -222,7 +222,7 @@ func (b *Batch) request(j *job) bool {
 	tx := NewTx(b.ahead.over(b.view), nil, false)
 	tx.Index, tx.Now, tx.hints, tx.schemas = b.view.At.Index, time.Unix(0, b.now).UTC(), b.hints, b.schemas.rows
 	tx.lines, tx.Exact, tx.state, tx.Offset = b.lines, true, b.state, b.calendar.Offset
-	tx.origin = origin{known: true, peer: j.from, token: q.Token}
+	tx.origin.Sender = Sender{Peer: j.from, Token: q.Token, Procedure: q.Procedure}
 	b.tx = tx
 	b.mu.Unlock()
 	result, answer := func() (Result, []byte) {

@@ -18,6 +18,9 @@ var ErrNoCaller = errors.New("only a procedure that runs on the leader knows its
 // ErrReader says that a caller that may only read has sent an Update.
 var ErrReader = errors.New("the caller may only read")
 
+// RateRefusal begins the reason for which the leader refuses the call of a reader that exceeds a limit.
+const RateRefusal = "too many calls of readers"
+
 // Token is the token of an HTTP client for which a node calls a procedure.
 type Token struct {
 	Secret string      // the leader looks it up in its own rows
@@ -46,28 +49,35 @@ func CallOf(request []byte) (procedure, token string) {
 	return q.Procedure, q.Token
 }
 
-// origin says from whom a call of a procedure comes.
+// Sender is what the message of a call says about its caller.
+type Sender struct {
+	Peer      codec.PeerID // empty: this node
+	Token     string       // the secret of an HTTP client, or empty
+	Procedure string       // empty: the transaction is no call on the leader, and does not rehearse one
+}
+
+// origin is a Sender, and what a transaction has found out about it.
 type origin struct {
-	known  bool         // the transaction runs a procedure on the leader, or rehearses that
-	peer   codec.PeerID // empty: this node
-	token  string
+	Sender
 	reader bool          // the procedure admits readers
 	caller *codec.Caller // nil: nobody has asked yet
 }
 
 // Rehearse lets a procedure that runs on this node's rows, without writing, see the caller that the leader will probably see.
-func (t *Tx) Rehearse(token string) { t.origin = origin{known: true, token: token} }
+func (t *Tx) Rehearse(procedure, token string) {
+	t.origin.Sender = Sender{Token: token, Procedure: procedure}
+}
 
 // Caller returns the caller of the procedure. The transaction fails with ErrNoCaller if it is no procedure on the leader, and
 // with the reason if the token is not valid.
 func (t *Tx) Caller() codec.Caller {
 	t.check()
 	o := &t.origin
-	if !o.known || t.state.Identify == nil {
+	if o.Procedure == "" || t.state.Identify == nil {
 		t.Fail(ErrNoCaller)
 	}
 	if o.caller == nil {
-		c, err := t.state.Identify(t, o.peer, o.token)
+		c, err := t.state.Identify(t, o.Sender)
 		if err != nil {
 			t.Fail(err)
 		}
@@ -82,7 +92,7 @@ var ErrDenied = errors.New("the caller lacks the right")
 // Authorize makes the transaction fail unless its caller has a right. Up to RightWrite, the leader has checked a node's own right
 // when it took the message.
 func (t *Tx) Authorize(need codec.Right) {
-	if t.origin.reader = need == codec.RightRead; need <= codec.RightWrite && t.origin.token == "" {
+	if t.origin.reader = need == codec.RightRead; need <= codec.RightWrite && t.origin.Token == "" {
 		return
 	}
 	if c := t.Caller(); c.Right < need {

@@ -36,7 +36,7 @@ func (t *Tx) Turn(name string, n int, timeout time.Duration) bool {
 	}
 	t.lines.mu.Lock()
 	defer t.lines.mu.Unlock()
-	return t.lines.turn(name, t.origin.peer, n, t.Now.UnixNano(), int64(timeout))
+	return t.lines.turn(name, t.origin.Peer, n, t.Now.UnixNano(), int64(timeout))
 }
 
 // Freed starts the time in which the first node of a line has to come.

@@ -16,7 +16,7 @@ func TestLines(t *testing.T) {
 	all := &lines{of: map[string]*line{}}
 	tx := func(peer codec.PeerID, now int64) *Tx {
 		tx := NewTx(nil, nil, false)
-		tx.lines, tx.origin.peer, tx.Now = all, peer, time.Unix(0, now)
+		tx.lines, tx.origin.Peer, tx.Now = all, peer, time.Unix(0, now)
 		return tx
 	}
 	for i, c := range []struct {

@@ -26,9 +26,9 @@ type State struct {
 	// Recovered reports whether the group was restored or recovered, so that it may have lost writes; nil: it was not. Set
 	// it before the first transaction. Any goroutine may call it.
 	Recovered func() bool
-	// Identify returns the caller of a procedure, by the rows of its transaction. An empty peer is this node, and token is the
-	// secret of an HTTP client or empty. Set it before the first transaction. Any goroutine may call it.
-	Identify func(tx *Tx, peer codec.PeerID, token string) (codec.Caller, error)
+	// Identify returns the caller of a procedure, by the rows of its transaction. Set it before the first transaction. Any
+	// goroutine may call it.
+	Identify func(*Tx, Sender) (codec.Caller, error)
 
 	store Store
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/client"
-	"github.com/logmesh/logmesh/internal/engine/membership"
 	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/machine"
 )
@@ -91,7 +90,7 @@ func asError(err error) *Error {
 		return fail(CodeDenied, "nothing was changed", "%s", text)
 	case errors.As(err, new(*logmesh.UnknownMemberError)):
 		return fail(CodeNotFound, "`logmesh members` shows who is there", "%s", text)
-	case errors.As(err, &refused) && strings.HasPrefix(refused.Reason, membership.RateRefusal):
+	case errors.As(err, &refused) && strings.HasPrefix(refused.Reason, state.RateRefusal):
 		return fail(CodeBusy, "nothing was changed", "%s", refused.Reason)
 	case refused != nil, errors.Is(err, state.ErrOlder):
 		return fail(CodeRefused, "", "%s", text)

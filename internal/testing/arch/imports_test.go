@@ -93,7 +93,7 @@ var layers = []layer{
 	{"internal/ops/api/transport", nil},
 	{"client", []string{"internal/engine/value", "internal/ops/api/transport"}}, // nothing of a node
 	{"internal/ops/api/...", []string{
-		"client", "codec", "status", "internal/engine/access", "internal/engine/groupdir", "internal/engine/value",
+		"client", "codec", "status", "internal/engine/access", "internal/engine/groupdir", "internal/engine/state", "internal/engine/value",
 		"machine/...", "mesh", "internal/ops/kv", "internal/ops/tables", ".", "internal/engine/memory",
 		"internal/engine/openfiles", "internal/ops/secret", "internal/engine/text", "internal/ops/api/...",
 	}},

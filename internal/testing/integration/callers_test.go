@@ -183,9 +183,15 @@ func TestCallersOverHTTP(t *testing.T) {
 	}
 	require.Equal(t, want, x.count(t, server))
 
+	// The leader does not believe a node that uses a token beyond its scope.
+	narrow, err := server.NewScopedToken(ctx, "narrow", logmesh.RightWrite, logmesh.Scope{Calls: []string{"tills.report"}}, 0)
+	require.NoError(t, err)
+	_, err = x.set.Call(state.WithToken(ctx, state.Token{Secret: narrow, Right: logmesh.RightWrite}), server, "")
+	require.ErrorContains(t, err, "the token narrow may not call tills.set")
+
 	// The leader does not believe a node that has missed a revocation.
 	require.NoError(t, server.Revoke(ctx, "may-write"))
-	_, err := x.set.Call(state.WithToken(ctx, state.Token{Secret: tokens[logmesh.RightWrite], Right: logmesh.RightWrite}), server, "")
+	_, err = x.set.Call(state.WithToken(ctx, state.Token{Secret: tokens[logmesh.RightWrite], Right: logmesh.RightWrite}), server, "")
 	require.ErrorContains(t, err, "was revoked")
 
 	writer := g.Invite(logmesh.Invitation{Right: logmesh.RightWrite})

@@ -152,8 +152,8 @@ var mistakes = []mistake{
 	},
 	{
 		"a repeated command gets a new number", "internal/engine/clientsession/propose.go",
-		"		if call == nil || !call.due(now) {\n			continue\n		}\n",
-		"		if call == nil || !call.due(now) {\n			continue\n		}\n		if MISTAKE && call.maybe {\n			c.remove(call)\n			call.maybe = false\n			c.number(call)\n			continue\n		}\n", 50,
+		"		if call == nil || !call.due(now) || call.invokes != p.invokes {\n			continue\n		}\n",
+		"		if call == nil || !call.due(now) || call.invokes != p.invokes {\n			continue\n		}\n		if MISTAKE && call.maybe {\n			c.remove(call)\n			call.maybe = false\n			c.number(call)\n			continue\n		}\n", 50,
 	},
 	{
 		"entries that come again are applied again", "actors/replay/replay.go",

@@ -50,7 +50,7 @@ func newProcess(m *member) *process {
 	}
 	s := &m.w.scenario
 	cfg := actors.Config{
-		Self: m.peer, Group: group, Ledger: p.ledger, State: p.state, Procedures: procedures, Role: m.wish, Priority: m.priority, Addrs: m.addrs,
+		Self: m.peer, Group: group, Ledger: p.ledger, State: p.state, Machines: &state.Machines{Procedures: procedures}, Role: m.wish, Priority: m.priority, Addrs: m.addrs,
 		FromList: m.configured() && m.empty(), Voters: s.Voters, Ephemeral: s.Ephemeral>>m.number&1 == 1, Invitation: m.invitation(),
 		ServeRate: m.serveRate, Uncompressed: true, Window: s.Window, KeepLog: s.KeepLog, Bulk: 4, Prepare: s.Prepare,
 		Raft:      consensus.Config{ReplaceDead: s.ReplaceDead, Absence: s.Absence, HeartbeatTicks: s.Heartbeat, HorizonBlocks: s.Horizon},
