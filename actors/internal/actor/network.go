@@ -90,7 +90,7 @@ const longestCall = 10 * time.Minute
 // callContext returns the context of a call. A write or a strong read outlasts its timeout while the peer is alive: it may
 // be large, or wait on the link behind something large. The peer limits the time from the arrival to its answer.
 func (n asyncNetwork) callContext(to codec.PeerID, m codec.Message, timeout time.Duration) (context.Context, context.CancelFunc) {
-	if q, proposes := m.(*codec.Propose); (!proposes || len(q.Commands) == 0) && codec.TypeOf(m) != codec.TypeReadIndex {
+	if q, proposes := m.(*codec.Propose); (!proposes || len(q.Commands) == 0) && codec.TypeOf(m) != codec.TypeReadIndex && codec.TypeOf(m) != codec.TypeInvoke {
 		return context.WithTimeout(n.ctx, timeout)
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, longestCall)

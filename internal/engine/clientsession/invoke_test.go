@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/state"
 )
 
 func (l *fakeLeader) invoke(m *codec.Invoke) (codec.Answer, error) {
@@ -64,5 +65,23 @@ func TestReaderOnlyInvokes(t *testing.T) {
 			require.Equal(t, 2, l.applied())
 			require.Equal(t, []int{4, 4}, []int{l.invoked, len(l.calls)})
 		})
+	})
+}
+
+// A call whose outcome is late does not end because its repeat exceeds the rate.
+func TestRefusedRepeat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLeader(t)
+		first, err := l.client.Invoke(echo("first"))
+		require.NoError(t, err)
+		require.NoError(t, (<-first.done).Err)
+		l.with(func(l *fakeLeader) { l.hold = true })
+		late, err := l.client.Invoke(echo("late"))
+		require.NoError(t, err)
+		synctest.Wait()
+		l.with(func(l *fakeLeader) { l.refusal = state.RateRefusal })
+		time.Sleep(3 * RepeatAfter)
+		l.with(func(l *fakeLeader) { l.apply() })
+		require.NoError(t, (<-late.done).Err)
 	})
 }

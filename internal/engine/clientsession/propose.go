@@ -2,6 +2,7 @@ package clientsession
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/logmesh/logmesh/codec"
@@ -154,6 +155,10 @@ func (c *Client) proposed(p *proposal, answer codec.Answer, err error) {
 	// The refusal of a reader concerns no other command.
 	alone := p.invokes && err == nil && answer.Status == codec.CallRefused
 	if !c.flights.end(p, accepted == len(p.calls) || alone, now) {
+		return
+	}
+	if call := p.calls[0]; alone && call != nil && call.maybe && strings.HasPrefix(answer.Reason, state.RateRefusal) {
+		call.proposed = now // it was a repeat, and its outcome may be on the way
 		return
 	}
 	if alone {

@@ -93,6 +93,11 @@ func (r *Rules) Ask(f *Facts, peer codec.PeerID, request codec.Message) (codec.A
 	case *codec.Enroll:
 		return r.enroll(f, peer)
 	case *codec.Invoke:
+		if f.Leads && f.Rights.RightOf(peer) == 0 { // an invitation alone would give a caller without a name, under any number of peer ids
+			if _, admitted := r.invitees.Replica(f.Now, peer); !admitted {
+				return wait("it has not joined yet"), nil
+			}
+		}
 		return r.readers.check(f, r.Procedures, peer, q), nil
 	case *codec.Restrict:
 		return r.prepareRestrict(f)

@@ -308,6 +308,7 @@ func (s *script) message(w []string) codec.Message {
 	}
 	return map[string]codec.Message{
 		"Restrict": &codec.Restrict{}, "Propose": &codec.Propose{}, "ReadIndex": &codec.ReadIndex{}, "Members": &codec.Members{}, "Enroll": &codec.Enroll{},
+		"Invoke": invocation(state.Request{}),
 	}[w[0]]
 }
 

@@ -2,6 +2,7 @@ package state
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -25,6 +26,14 @@ const RateRefusal = "too many calls of readers"
 type Token struct {
 	Secret string      // the leader looks it up in its own rows
 	Right  codec.Right // according to this node
+}
+
+// Size returns the most bytes that the token adds to a request.
+func (t Token) Size() int {
+	if t.Secret == "" {
+		return 0
+	}
+	return 1 + binary.MaxVarintLen32 + len(t.Secret)
 }
 
 type tokenKey struct{}

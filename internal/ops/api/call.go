@@ -42,7 +42,14 @@ func (s *Server) call(r *http.Request, body []byte) (any, error) {
 	var need codec.Right
 	if err := host.ViewLocal(r.Context(), func(v machine.View) error {
 		of, to = machine.Types(v, name)
-		need = cmp.Or(machine.StateTx(v).Local().Rights[name], codec.RightWrite)
+		tx := machine.StateTx(v)
+		if need = cmp.Or(tx.Local().Rights[name], codec.RightWrite); need == codec.RightRead && id != "" {
+			tx.Rehearse(name, "")
+			c := tx.Caller()
+			if c.Token = access.TokenOf(r.Context()); c.Token != "" || c.Right < codec.RightWrite {
+				id = kv.OwnID(c, sentID(id))
+			}
+		}
 		return nil
 	}); err != nil {
 		return nil, err
@@ -71,7 +78,7 @@ func (s *Server) call(r *http.Request, body []byte) (any, error) {
 		return nil, fail(CodeTooLarge, "split it, or keep it elsewhere and its address here", "the argument has %d bytes in CBOR; about %d are allowed", len(argument), maxCall)
 	}
 	var result []byte
-	if id == "" {
+	if id == "" && len(name)+len(argument)+state.TokenOf(r.Context()).Size() <= maxCall {
 		result, err = machine.CallLocal(r.Context(), host, name, argument)
 	} else {
 		hash := sha256.Sum256(append([]byte(name+"\n"), argument...))

@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/internal/ops/kv"
 	"github.com/logmesh/logmesh/internal/ops/tables"
+	"github.com/logmesh/logmesh/machine"
 )
 
 // scopedRoutes has the routes that a token with a scope may use. All others refuse it. Each handler of these routes
@@ -100,13 +102,12 @@ func (sc *scope) checkTransaction(t *Transaction) error {
 	return err
 }
 
-// answerID returns the id under which the group keeps the answer to a request. The ids of a token with a scope are its own:
-// no client can send a line end, so none can read or occupy them.
+// answerID returns the id under which the group keeps the answer to a request. The ids of a token with a scope are its own.
 func (sc *scope) answerID(id string) string {
 	if sc == nil || id == "" {
 		return id
 	}
-	return sc.token + "\n" + id
+	return kv.OwnID(machine.Caller{Token: sc.token}, id)
 }
 
 // sentID undoes answerID.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/logmesh/logmesh/collections"
@@ -124,6 +125,10 @@ func init() { state.OpenWrapper = openWrapper }
 // maxCopied limits a result that an entry has twice, as its answer and in the kept row, in bytes.
 const maxCopied = 256
 
+// OwnID returns a request's id that belongs to a token, or else to a node. No client can send a line end, so no other one can
+// read or occupy its answer.
+func OwnID(c machine.Caller, id string) string { return cmp.Or(c.Token, string(c.Peer)) + "\n" + id }
+
 // maxID limits the id of a reader's request, in bytes.
 const maxID = 512
 
@@ -134,8 +139,9 @@ func openWrapper(machineTx any, content []byte, procedure func(argument []byte) 
 	if err := value.Decode(content, &q); err != nil {
 		return nil, fmt.Errorf("%w: %w", state.ErrOlder, err)
 	}
-	// Any procedure can have a wrapper. A reader must write nothing with it but a small answer.
-	if (q.Change != nil || len(q.ID) > maxID || len(q.Hash) > sha256.Size) && machine.StateTx(tx).ByReader() {
+	// Any procedure can have a wrapper. A reader must write nothing with it but a small answer of its own.
+	if machine.StateTx(tx).ByReader() &&
+		(q.Change != nil || len(q.ID) > maxID || len(q.Hash) > sha256.Size || q.ID != "" && !strings.HasPrefix(q.ID, OwnID(tx.Caller(), ""))) {
 		return nil, fmt.Errorf("%w: a reader can only call procedures", state.ErrDenied)
 	}
 	a, err := q.Once(tx, func() (Answer, error) { return q.run(tx, procedure) })

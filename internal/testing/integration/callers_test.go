@@ -51,7 +51,7 @@ func (x *tills) count(t *testing.T, g *logmesh.Group) (n int) {
 	return n
 }
 
-// startReplica starts a replica with a right.
+// startReplica starts a replica with a right, and does not wait for it.
 func startReplica(t *testing.T, server *logmesh.Group, right logmesh.Right, m *machine.Machine) *logmesh.Group {
 	ticket, err := server.Invite(t.Context(), logmesh.Invitation{Name: "devices", Right: right, Replica: true})
 	require.NoError(t, err)
@@ -59,8 +59,6 @@ func startReplica(t *testing.T, server *logmesh.Group, right logmesh.Right, m *m
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, node.Close()) })
 	g, err := node.Join(t.Context(), logmesh.GroupConfig{}, m)
-	require.NoError(t, err)
-	_, err = g.Wait(t.Context(), logmesh.Online)
 	require.NoError(t, err)
 	return g
 }
@@ -72,6 +70,8 @@ func TestReadersCall(t *testing.T) {
 	g := logmeshtest.New(t, 1, x.Machine)
 	readers := map[string]*logmesh.Group{"shops": g.Invite(logmesh.Invitation{Name: "shops", Right: logmesh.RightRead})}
 	readers["devices"] = startReplica(t, g.Member(0), logmesh.RightRead, x.Machine)
+	_, err := x.report.Call(ctx, readers["devices"], "")
+	require.NoError(t, err, "before the node knows its right")
 	for name, reader := range readers {
 		before := x.count(t, g.Member(0))
 		c, err := x.report.Call(ctx, reader, "")
@@ -89,8 +89,9 @@ func TestReadersCall(t *testing.T) {
 		empty := []byte{0x60} // a text in CBOR
 		for _, q := range []kv.Request{
 			{Change: &kv.Change{Set: []kv.Setting{{Key: "price", Value: []byte("1")}}}},
-			{ID: "id", Hash: make([]byte, 50_000), Argument: empty},
-			{ID: strings.Repeat("x", 50_000), Argument: empty},
+			{ID: kv.OwnID(c, "id"), Hash: make([]byte, 50_000), Argument: empty},
+			{ID: kv.OwnID(c, strings.Repeat("x", 50_000)), Argument: empty},
+			{ID: "that of a writer", Argument: empty},
 		} {
 			q.Procedure = "tills.report"
 			_, err = q.Send(ctx, reader)
@@ -100,7 +101,7 @@ func TestReadersCall(t *testing.T) {
 	}
 
 	writer := g.Invite(logmesh.Invitation{Right: logmesh.RightWrite})
-	_, err := x.reset.Call(ctx, writer, "")
+	_, err = x.reset.Call(ctx, writer, "")
 	require.ErrorContains(t, err, "it may write, not operate")
 	c, err := x.reset.Call(ctx, g.Member(0), "")
 	require.NoError(t, err)
@@ -161,6 +162,9 @@ func TestCallersOverHTTP(t *testing.T) {
 			right := min(token, []logmesh.Right{logmesh.RightOperate, logmesh.RightRead}[i])
 			for procedure, need := range map[string]logmesh.Right{"tills.report": logmesh.RightRead, "tills.set": logmesh.RightWrite, "tills.reset": logmesh.RightOperate} {
 				id := fmt.Sprint(i, token, procedure)
+				if need == logmesh.RightRead {
+					id = fmt.Sprint(i) // each token has its own ids
+				}
 				for _, id := range []string{"", id, id} {
 					status, c, text := call(node, token, procedure, id, `""`)
 					if right < need {
