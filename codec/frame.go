@@ -65,6 +65,9 @@ const (
 
 	TypePunch FrameType = 0x70
 
+	TypeCredential FrameType = 0x90
+	TypeAdmission  FrameType = 0x91
+
 	TypeFollow FrameType = 0x80
 	TypeFeed   FrameType = 0x81
 	TypeSign   FrameType = 0x82
@@ -129,6 +132,9 @@ var frameTypes = map[FrameType]struct {
 	TypeConnect: {"Connect", 1 << 10},
 
 	TypePunch: {"Punch", 8 << 10},
+
+	TypeCredential: {"Credential", 33 << 10},
+	TypeAdmission:  {"Admission", 2 << 10},
 
 	TypeFollow: {"Follow", 384 << 10},
 	TypeFeed:   {"Feed", 2 << 20},

@@ -96,6 +96,9 @@ func bondSamples() []sample {
 			Servers: []Contact{{Peer: alice, Services: []string{"function/report"}}}, ServersSum: 7,
 		}},
 		{"Feed with a configuration", &Feed{Status: FeedOK, Config: sampleConfig(), Invitation: Present{Invitation: "servers", Signature: make([]byte, signatureSize)}}},
+		{"Credential", &Credential{Group: GroupID{1}, Secret: []byte("a.b.c"), Replica: true, Ephemeral: true}},
+		{"Admission", &Admission{Status: AdmissionOK, Key: make([]byte, groupKeySize)}},
+		{"Admission that is refused", &Admission{Status: AdmissionRefused, Reason: "the token expired"}},
 		{"Sign", &Sign{Claim: sampleClaim(), Mark: 25}},
 		{"Answer with a signature", &Answer{Status: CallOK, Signature: make([]byte, signatureSize)}},
 		{"Enroll", &Enroll{}},
@@ -299,6 +302,8 @@ func largest() map[FrameType]Message {
 		&Challenge{Group: hash, Nonce: hash, Place: reason},
 		&Statement{Process: make([]byte, processBytes), Place: reason, Signature: make([]byte, signatureBytes)},
 		&Punch{Addrs: addrs, Obstacle: 255, Dial: true},
+		&Credential{Secret: make([]byte, MaxCredential), Replica: true, Ephemeral: true},
+		&Admission{Status: AdmissionUnable, Reason: strings.Repeat("r", maxReason), Key: make([]byte, groupKeySize)},
 	}
 	out := map[FrameType]Message{}
 	for _, m := range all {
