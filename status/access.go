@@ -38,6 +38,28 @@ type Invitation struct {
 	OldKey    bool          `json:"old_key,omitempty"` // this node no longer accepts that key, so the ticket alone admits nobody
 }
 
+// Rule admits the nodes that show a signed token (JWT) with certain claims to a restricted group.
+type Rule struct {
+	// Name is that of the invitation by which the nodes come.
+	Name string `json:"name"`
+	// Issuer is the token's claim iss. Without Keys it is a URL with https, or with http on loopback, at which the members
+	// find its keys by OpenID Connect Discovery.
+	Issuer string `json:"issuer,omitempty"`
+	// Keys are the issuer's public keys, as a JWK set or in PEM. With them the members fetch nothing, and Issuer may be empty.
+	Keys string `json:"keys,omitempty"`
+	// Audience must be in the token's claim aud. Take one that no other group or service has.
+	Audience string `json:"audience"`
+	// Claims are values that the token must have, by the name of the claim; at least one. A claim may be a list that has the
+	// value. A name that begins with a slash is a path, as in /kubernetes.io/namespace.
+	Claims map[string]string `json:"claims"`
+	// PeerClaim names a claim that must have the node's peer id. Default: there is no such demand.
+	PeerClaim string `json:"peer_claim,omitempty"`
+	// Right is what the nodes may do. Default: read.
+	Right codec.Right `json:"right,omitempty"`
+	// Replica: the rule admits only replicas.
+	Replica bool `json:"replica,omitempty"`
+}
+
 // Token gives HTTP clients a right.
 type Token struct {
 	Name  string      `json:"name"`

@@ -277,7 +277,7 @@ func (p *parent) tick() {
 	p.answerDue()
 	p.shared.with(func(places *replica.Places) {
 		places.Expire(now)
-		p.shared.active, p.shared.older, p.shared.anchored = p.ticking, p.older, p.cfg.Invitation != nil
+		p.shared.active, p.shared.older, p.shared.anchored = p.ticking, p.older, p.cfg.Invitation != nil && p.cfg.Invitation.Invitation != codec.PermitName
 	})
 	if p.ticking {
 		p.After(tickEvery, p.tick)

@@ -37,10 +37,12 @@ type Invitation struct {
 	// Replicas is how many replicas it has admitted. Each has lowered Nodes, so that an older leader keeps the limit.
 	Replicas int
 	Index    codec.Index // of the last entry before it was made; 0: an older program made it
+
+	OnlyReplicas bool // of a keyless invitation: see rule.go
 }
 
 // ForReplicas reports whether the invitation admits only replicas.
-func (i *Invitation) ForReplicas() bool { return len(i.ReplicaKey) > 0 }
+func (i *Invitation) ForReplicas() bool { return len(i.ReplicaKey) > 0 || i.OnlyReplicas }
 
 // PublicKey returns the key that verifies the signatures of the invited nodes.
 func (i *Invitation) PublicKey() ed25519.PublicKey {
@@ -269,6 +271,7 @@ func Close(tx *state.Tx, name string) (found bool) {
 	_, found = tx.Get(invitations.key(name))
 	tx.Delete(invitations.key(name))
 	clearAdmissions(tx, name)
+	tx.Delete(rules.key(admission{ruleRows, name}))
 	for peer, r := range returns.all(tx, returns.prefix()) {
 		if r.Grant.Invitation == name {
 			found = true

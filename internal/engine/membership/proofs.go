@@ -49,11 +49,15 @@ func (p *proofs) get(peer codec.PeerID) *proof {
 	return p.of[peer]
 }
 
-// invitation returns the invitation that a peer's proof names. ok reports whether it is valid, and the peer has its secret.
+// invitation returns the invitation that a peer's proof names. ok reports whether it is valid, and the peer has its secret or a permit.
 // The proof may be nil.
 func (v *Invitees) invitation(tx *state.Tx, peer codec.PeerID, p *proof) (i access.Invitation, ok bool) {
 	if p == nil {
 		return i, false
+	}
+	if p.Invitation == codec.PermitName {
+		_, i, ok = access.FindPermit(tx, v.log(), peer)
+		return i, ok
 	}
 	if i, ok = access.Find(tx, p.Invitation); !ok || !i.Valid(tx, v.log()) {
 		return i, false
