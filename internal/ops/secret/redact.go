@@ -19,11 +19,12 @@ var forms = []*regexp.Regexp{
 	regexp.MustCompile(`(logmesh1:)[A-Za-z0-9_-]+`),              // a ticket
 	regexp.MustCompile(`(lmtok_)[A-Za-z0-9]+`),                   // a token of the group
 	regexp.MustCompile(`(lmpass_)[A-Za-z0-9]+`),                  // a pass for a relay
+	regexp.MustCompile(`()eyJ[\w-]{6,}\.[\w-]{6,}\.[\w-]*`),      // a signed token
 	regexp.MustCompile(`(Bearer +)[A-Za-z0-9._~+/=-]{6,}`),       // a token in a header, but not the word TOKEN
 	regexp.MustCompile(`()[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=`), // a group key: 32 bytes in base64
 }
 
-// Redact returns a text without tickets, tokens of the group, passes, and keys in the form of `logmesh key new`.
+// Redact returns a text without tickets, tokens of the group, signed tokens, passes, and keys in the form of `logmesh key new`.
 func Redact(text string) string {
 	for _, form := range forms {
 		text = form.ReplaceAllString(text, "${1}"+Removed)
