@@ -17,6 +17,7 @@ import (
 	"github.com/logmesh/logmesh/internal/engine/access"
 	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/internal/engine/text"
+	"github.com/logmesh/logmesh/internal/ops/admission"
 	"github.com/logmesh/logmesh/machine"
 	"github.com/logmesh/logmesh/p2p"
 	"github.com/logmesh/logmesh/status"
@@ -156,6 +157,65 @@ func (g *Group) Invite(ctx context.Context, i Invitation) (Ticket, error) {
 	return t, err
 }
 
+// Rule says which signed tokens admit nodes to a restricted group: see Group.Trust.
+type Rule = status.Rule
+
+// Admission is the result of GroupConfig.Admit. The node comes by an invitation with its Name, for example that of a user, which
+// lasts until Revoke. Its Right is that of all nodes that come by the name from then on. Default: RightRead.
+type Admission = admission.Terms
+
+// Trust makes a restricted group admit the nodes whose Config.Credential is a signed token that fits a rule. A token admits one
+// node. Trust replaces the rule with the same name, and the admitted nodes stay. A rule ends as an invitation does: by Revoke,
+// RevokeNodes or Remove. The error is a *RefusedError for a bad rule, or else one of Invite.
+func (g *Group) Trust(ctx context.Context, r Rule) error {
+	if err := checkAccessName(r.Name); err != nil {
+		return err
+	}
+	r.Right = cmp.Or(r.Right, RightRead)
+	r, err := admission.CheckRule(r)
+	if err != nil {
+		return refuse("the rule %s: %v", r.Name, err)
+	}
+	if !g.actors.Restricted() {
+		return refuse("the group is not restricted: each holder of its key can join")
+	}
+	log := g.member.Ledger.LogID()
+	return g.recordAccess(ctx, fmt.Sprintf("set the rule %s with the right to %v: %s", r.Name, r.Right, admission.Describe(r)), func(tx *state.Tx) error {
+		switch _, replaces := access.FindRule(tx, log, r.Name); {
+		case replaces:
+		case access.Taken(tx, log, r.Name):
+			return nameTaken(r.Name)
+		case len(access.Rules(tx, log)) >= admission.MaxRules:
+			return refuse("the group has %d rules, and no more are allowed: revoke one", admission.MaxRules)
+		}
+		access.SetRule(tx, log, r)
+		return nil
+	})
+}
+
+// newDesk returns what answers the nodes that show a credential to this one.
+func (g *Group) newDesk() *admission.Desk {
+	m := admission.Member{
+		Host: g.host, Self: g.node.id, Log: g.member.Ledger.LogID, Key: func() []byte { return *g.key.Load() },
+		Logger: g.node.log.With("subsystem", "group", "group", g.cfg.Name),
+		Config: func() (codec.Configuration, bool) {
+			_, config := g.member.Ledger.RaftApplied()
+			return config, g.actors.Role() != 0
+		},
+	}
+	if g.cfg.Admit != nil {
+		m.Check = func(ctx context.Context, peer PeerID, credential string) (Admission, string, error) {
+			a, err := g.cfg.Admit(ctx, peer, credential)
+			if refused, ok := errors.AsType[*RefusedError](err); ok {
+				return a, cmp.Or(refused.Reason, "the program refuses the credential"), nil
+			}
+			a.Right = cmp.Or(a.Right, RightRead)
+			return a, "", cmp.Or(err, Invitation{Name: a.Name, Right: a.Right}.validate())
+		}
+	}
+	return admission.NewDesk(m)
+}
+
 func nameTaken(name string) error {
 	return refuse("there is an invitation or a token with the name %s: revoke it first, or choose another name", name)
 }
@@ -224,7 +284,7 @@ func (g *Group) changeAndRecord(ctx context.Context, change codec.Message, what 
 	return nil
 }
 
-// Revoke ends an invitation, a token, or the permission of a removed member to return, which has the member's peer id as
+// Revoke ends an invitation, a rule, a token, or the permission of a removed member to return, which has the member's peer id as
 // its name. For such a member it is Remove, which also ends the member's invitation.
 // The nodes that came by an invitation stay: see RevokeNodes.
 func (g *Group) Revoke(ctx context.Context, name string) error { return g.revoke(ctx, name, false) }
@@ -258,6 +318,7 @@ func (g *Group) revoke(ctx context.Context, name string, ended bool) error {
 	if err := checkAccessName(name); err != nil {
 		return err
 	}
+	g.desk.Revoking()
 	what := "revoked " + name
 	if ended {
 		what += " and asked to remove the nodes that came by it"
@@ -281,7 +342,7 @@ func (g *Group) revoke(ctx context.Context, name string, ended bool) error {
 func (g *Group) formerMembers(tx *state.Tx) []access.Return {
 	return slices.DeleteFunc(access.Returns(tx, g.member.Ledger.LogID()), func(r access.Return) bool {
 		_, member := g.memberOf(r.Peer)
-		return member
+		return member || r.RaftID == 0 // without a raft id, it belongs to a permit
 	})
 }
 
@@ -396,13 +457,16 @@ func shortKeys(ids []codec.Hash) []string {
 // KeyName returns the name that KeyStatus has for a group key.
 func KeyName(key []byte) string { return p2p.KeyID(key).Short() }
 
-// invitation returns what this node shows to join a restricted group, or nil if no ticket of the node invites it.
+// invitation returns what this node shows to join a restricted group, or nil if it has neither an invitation nor a credential.
 func (g *Group) invitation() *codec.Present {
 	for _, t := range slices.Backward(g.node.tickets) {
 		if t.Group == g.cfg.Name && t.Invitation != "" {
 			signature := ed25519.Sign(ed25519.NewKeyFromSeed(t.Secret), codec.InvitationText(g.id, t.Invitation, g.node.id))
 			return &codec.Present{Invitation: t.Invitation, Signature: signature, Ephemeral: g.cfg.Ephemeral}
 		}
+	}
+	if g.node.showsCredential(g.cfg) {
+		return codec.PresentPermit(g.cfg.Ephemeral)
 	}
 	return nil
 }
@@ -430,7 +494,11 @@ func (g *Group) Access(ctx context.Context) (out Access, err error) {
 	out = Access{Restricted: s.Restricted, Members: s.Members, Invitations: []status.Invitation{}, Tokens: []status.Token{}, Removed: []status.RemovedMember{}}
 	err = g.View(ctx, func(v machine.View) error {
 		tx := machine.StateTx(v)
+		out.Rules = access.Rules(tx, log)
 		for _, i := range access.Invitations(tx, log) {
+			if slices.ContainsFunc(out.Rules, func(r Rule) bool { return r.Name == i.Name }) {
+				continue
+			}
 			out.Invitations = append(out.Invitations, status.Invitation{
 				Name: i.Name, Right: i.Right, Nodes: i.Limit(), Used: i.Used(tx), Until: i.Until, For: i.For, Ephemeral: i.Ephemeral, Replica: i.ForReplicas(),
 				Key: i.GroupKey, OldKey: i.GroupKey != "" && !slices.Contains(keys, i.GroupKey),

@@ -3,6 +3,7 @@ package logmesh
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
@@ -12,9 +13,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
+	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/datadir"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
+	"github.com/logmesh/logmesh/internal/ops/admission"
 	"github.com/logmesh/logmesh/internal/ops/secret"
 	"github.com/logmesh/logmesh/p2p"
 )
@@ -71,7 +75,7 @@ func newIdentity(dir, path string) ([]byte, error) {
 	return seed, nil
 }
 
-// keyFile has the keys of a group that the node joined by a ticket. It is JSON in the node's directory.
+// keyFile has the keys of a group that the node joined by a ticket or a credential. It is JSON in the node's directory.
 // It is not in the group's directory, which a node loses when it joins again.
 type keyFile struct {
 	Keys   [][]byte `json:"keys"`   // the newest last
@@ -145,7 +149,7 @@ func (n *Node) withKeys(cfg GroupConfig) (GroupConfig, error) {
 		err = n.writeKeyFile(group, f)
 	}
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && n.holds(group):
+	case errors.Is(err, fs.ErrNotExist) && n.holds(group) && !n.showsCredential(cfg):
 		return cfg, fmt.Errorf("the node is a member of group %q, but does not have its key: give it in GroupConfig.Key, or a ticket with it in Config.Peers", group)
 	case errors.Is(err, fs.ErrNotExist):
 		return cfg, nil // Validate reports it
@@ -175,4 +179,81 @@ func (n *Node) replaceKeys(group string, keys [][]byte) error {
 	}
 	f.Keys = keys // also if the file was damaged
 	return n.writeKeyFile(group, f)
+}
+
+// ShowCredential shows Config.Credential to the members in Config.Peers until one admits this node, and returns the group key.
+// Only a program that stores the key itself needs it: Join does the same for a node without the key. cfg is what Join will get.
+//
+// The error is a *RefusedError with the members' reason if they do not accept the credential, or admit nobody. While members or the
+// issuer are away, ShowCredential logs that and tries again, until ctx ends.
+func (n *Node) ShowCredential(ctx context.Context, cfg GroupConfig) (key []byte, err error) {
+	if n.cfg.Credential == nil {
+		return nil, errors.New("the node has no Config.Credential")
+	}
+	cfg.Key = make([]byte, p2p.GroupKeySize) // the rest must be valid before a token is used up
+	if err := cmp.Or(cfg.Validate(), n.checkReplica(&cfg)); err != nil {
+		return nil, err
+	}
+	cfg = cfg.withDefaults()
+	if err := checkNew("group", cfg.Name, n.knows(cfg.Name)); err != nil {
+		return nil, err
+	}
+	key, err = n.newcomer(cfg).Join(ctx)
+	if refused, ok := errors.AsType[*admission.RefusedError](err); ok {
+		err = &RefusedError{Reason: refused.Reason}
+	} else if errors.Is(err, p2p.ErrClosed) {
+		err = ErrClosed
+	}
+	if err != nil {
+		return nil, fmt.Errorf("admission to group %q: %w", cfg.Name, err)
+	}
+	return key, nil
+}
+
+// showsCredential reports whether the node comes to a group by its credential. An invitation takes precedence.
+func (n *Node) showsCredential(cfg GroupConfig) bool {
+	invites := func(t Ticket) bool { return t.Group == cmp.Or(cfg.Name, DefaultGroup) && t.Invitation != "" }
+	return n.cfg.Credential != nil && !cfg.Found && !slices.ContainsFunc(n.tickets, invites)
+}
+
+// withAdmission gives a configuration the key that the node gets for its credential, and keeps that.
+func (n *Node) withAdmission(ctx context.Context, cfg GroupConfig) (_ GroupConfig, err error) {
+	if cfg.Key, err = n.ShowCredential(ctx, cfg); err != nil {
+		return cfg, err
+	}
+	n.keyFiles.Lock()
+	defer n.keyFiles.Unlock()
+	return cfg, n.writeKeyFile(cmp.Or(cfg.Name, DefaultGroup), keyFile{Keys: [][]byte{cfg.Key}})
+}
+
+// newcomer returns what gets the node admitted to a group. cfg has its defaults.
+func (n *Node) newcomer(cfg GroupConfig) *admission.Newcomer {
+	return &admission.Newcomer{
+		Net: n.net, Peers: n.dial, Logger: n.log.With("subsystem", "group", "group", cfg.Name),
+		Request:    codec.Credential{Group: groupID(n.cfg.Network, cfg.Name), Replica: n.cfg.Replica, Ephemeral: cfg.Ephemeral || n.cfg.Data == ""},
+		Credential: func(ctx context.Context) (string, error) { return n.cfg.Credential(ctx, n.id) },
+	}
+}
+
+// renewWait is how long renewBeforeStart delays a replica that reaches nobody.
+const renewWait = 5 * time.Second
+
+// renewBeforeStart renews the permit of an ephemeral replica that starts again. If it has ended, the leader would stop the replica.
+func (n *Node) renewBeforeStart(ctx context.Context, cfg GroupConfig) {
+	if n.cfg.Replica && cfg.Ephemeral && n.holds(cfg.Name) && n.showsCredential(cfg) {
+		ctx, cancel := context.WithTimeout(ctx, renewWait)
+		defer cancel()
+		_ = n.newcomer(cfg).Renew(ctx, nil) // keepPermit tries again, and logs why
+	}
+}
+
+// keepPermit renews this node's permit while it needs one, until the group stops.
+func (g *Group) keepPermit() {
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() { <-g.done; cancel() }()
+	g.node.newcomer(g.cfg).Keep(ctx, func() (bool, []string) {
+		s := g.Status()
+		s.Addrs, s.Members = nil, slices.DeleteFunc(slices.Clone(s.Members), func(m MemberStatus) bool { return m.Role == RoleObserver })
+		return g.hasJoined() && (!g.node.cfg.Replica || Online(s)), TicketTo(s).Peers
+	})
 }

@@ -14,6 +14,8 @@ type Access struct {
 	Tokens      []Token        `json:"tokens"`
 	// Removed are the members that left, or that the group removed because they were away. They may return.
 	Removed []RemovedMember `json:"removed"`
+	// Rules admit nodes for signed tokens.
+	Rules []Rule `json:"rules,omitempty"`
 }
 
 // RemovedMember may join a restricted group again.

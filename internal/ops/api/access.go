@@ -19,6 +19,7 @@ type AccessControl interface {
 	AccessLog(ctx context.Context, limit int) ([]logmesh.AccessChange, error)
 	Restrict(ctx context.Context) error
 	Invite(ctx context.Context, i logmesh.Invitation) (logmesh.Ticket, error)
+	Trust(ctx context.Context, r logmesh.Rule) error
 	SetRight(ctx context.Context, peer codec.PeerID, r logmesh.Right, lasts time.Duration) error
 	Revoke(ctx context.Context, name string) error
 	RevokeNodes(ctx context.Context, invitation string) error

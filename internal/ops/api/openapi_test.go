@@ -374,6 +374,7 @@ func visits() map[string][]visit {
 	for what, body := range map[string]string{
 		"restrict": "{}", "invite": `{"name":"web","right":"read","for":"7d"}`, "set": `{"peer":"x","right":"write"}`,
 		"revoke": `{"name":"web"}`, "token": `{"name":"shop","right":"read"}`,
+		"trust": `{"name":"pods","issuer":"https://issuer.example","audience":"shop","claims":{"sub":"till"}}`,
 	} {
 		out["post /v1/access/"+what] = change("/v1/access/"+what, body)
 	}

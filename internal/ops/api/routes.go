@@ -80,6 +80,7 @@ var routes = map[string]route{
 	"/v1/access/revoke":      {onlyPost, limited, asJSON((*Server).changeAccess)},
 	"/v1/access/set":         {onlyPost, limited, asJSON((*Server).changeAccess)},
 	"/v1/access/token":       {onlyPost, limited, asJSON((*Server).newToken)},
+	"/v1/access/trust":       {onlyPost, limited, asJSON((*Server).trust)},
 	"/v1/backup":             {reading, streamed, (*Server).backup},
 	"/v1/call/{procedure}":   {onlyPost, limited, asJSON((*Server).call)},
 	"/v1/clock/confirm":      {onlyPost, limited, asJSON((*Server).confirmClock)},

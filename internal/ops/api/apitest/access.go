@@ -31,6 +31,9 @@ func (a *Access) Invite(_ context.Context, i logmesh.Invitation) (logmesh.Ticket
 	return logmesh.Ticket{Network: "local", Group: "main", Invitation: i.Name}, a.Fail
 }
 
+// Trust does nothing.
+func (a *Access) Trust(context.Context, logmesh.Rule) error { return a.Fail }
+
 // SetRight does nothing.
 func (a *Access) SetRight(context.Context, codec.PeerID, logmesh.Right, time.Duration) error {
 	return a.Fail
