@@ -38,7 +38,7 @@ all rights. In a restricted group, only members may ask for anything, each withi
 		}
 		return a.showAccess(now)
 	})
-	return a.jsonFlag(parent(cmd, a.accessRestrict(), a.accessSet(), a.accessRevoke(), a.accessReadmit(), a.accessLog()), "print JSON")
+	return a.jsonFlag(parent(cmd, a.accessRestrict(), a.accessTrust(), a.accessID(), a.accessSet(), a.accessRevoke(), a.accessReadmit(), a.accessLog()), "print JSON")
 }
 
 func (a *app) showAccess(now logmesh.Access) error {
@@ -46,6 +46,7 @@ func (a *app) showAccess(now logmesh.Access) error {
 	if now.Restricted || len(now.Tokens) > 0 {
 		lines = a.tableLines(show.Access(now))
 	}
+	lines = append(lines, ruleLines(now.Rules)...)
 	for _, i := range now.Invitations {
 		if i.OldKey {
 			lines = append(lines, fmt.Sprintf("the ticket of %s is useless: the group key has changed. Revoke it, and make another one", i.Name))
@@ -118,8 +119,8 @@ func (a *app) accessRevoke() *cobra.Command {
 	var q api.AccessRequest
 	cmd := a.request(&cobra.Command{
 		Use:   "revoke NAME",
-		Short: "End an invitation or a token",
-		Long: `End an invitation or a token. The members and replicas that came by an invitation stay, unless --nodes removes them too.
+		Short: "End an invitation, a rule or a token",
+		Long: `End an invitation, a rule or a token. The members and replicas that came by it stay, unless --nodes removes them too.
 
 A member that left, or was removed because it was away, may return for 30 days. Its id as NAME ends that, and the
 invitation by which it came.`,

@@ -31,6 +31,8 @@ type keyring struct {
 
 	ticket [][]byte // the key in a ticket; nil: none
 
+	credential bool // the node gets the key for its credential if it has none
+
 	keys [][]byte            // accepted, the newest last
 	seen map[string][][]byte // what each file had when it was last read
 	made bool                // load has made group.key
@@ -83,6 +85,7 @@ func (k *keyring) load() (warning string, err error) {
 		k.keys = kept
 	case k.ticket != nil:
 		k.keys = k.ticket
+	case k.credential: // see plan.getKey
 	case k.found:
 		k.keys = [][]byte{logmesh.NewKey()}
 		k.seen[k.kept()], k.made = k.keys, true

@@ -66,7 +66,7 @@ func (a *app) plan(f runFlags) (p plan, err error) {
 	if t.Lookup("listen").Origin.Source == config.FromLastStart {
 		p.lastPorts = samePlaces(f.node.Listen, datadir.Listened(p.node.Data))
 	}
-	err = errors.Join(err, a.planReplicas(&p))
+	err = errors.Join(err, a.planReplicas(&p), a.planCredential(&p))
 	a.reportRestart()
 	if !p.guest {
 		p.recorder = a.newStartRecorder(p.node.Data, p.group.Name)
@@ -172,7 +172,7 @@ func (p *plan) ticket(t logmesh.Ticket) error {
 
 // newKeyring returns the keyring of the plan. --group-key takes precedence over a ticket's key.
 func (p *plan) newKeyring() *keyring {
-	k := &keyring{file: p.flags.groupKey}
+	k := &keyring{file: p.flags.groupKey, credential: p.node.Credential != nil}
 	k.found = p.group.Found && !holdsGroup(p.node.Data, p.group.Name) // with another key, the group would refuse the node
 	if p.group.Key != nil {
 		k.ticket = [][]byte{p.group.Key}

@@ -50,7 +50,7 @@ type runFlags struct {
 	logFormat                            string
 	logLevels                            logging.Levels
 	join, dht                            []string
-	joinFile                             string
+	joinFile, credentialFile             string
 	pprof                                bool
 	httpToken, httpCert, httpKey         string // files
 	httpPrefix                           string
@@ -207,6 +207,9 @@ var errGroupStopped = errors.New("the group stopped")
 // runGroup runs the group and the API on l until ctx ends or one of them stops.
 // It calls ready when both run.
 func (a *app) runGroup(ctx context.Context, p plan, node *logmesh.Node, l net.Listener, ready func(*logmesh.Group) error) (err error) {
+	if err := p.getKey(ctx, node); err != nil {
+		return err
+	}
 	p.group.Key, p.group.MoreKeys = p.keys.keys[0], p.keys.keys[1:] // they change while the node runs
 	p.tuned.apply(&p.group)
 	opened := p.notify.opening(database.Steps)

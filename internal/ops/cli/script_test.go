@@ -105,6 +105,7 @@ func TestCommands(t *testing.T) {
 
 			"certificate": certificate,
 			"nginx":       nginx,
+			"tokens":      signedTokens(t),
 		},
 	})
 }

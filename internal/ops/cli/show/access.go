@@ -48,6 +48,13 @@ func Access(a logmesh.Access) *Table {
 		}
 		t.Add("invitation", i.Name, i.Right.String(), moment(i.Until), "", fmt.Sprintf("%d of %s", i.Used, of), "", key)
 	}
+	for _, r := range a.Rules {
+		of := "any"
+		if r.Replica {
+			of += " replicas"
+		}
+		t.Add("rule", r.Name, r.Right.String(), "", "", of)
+	}
 	for _, k := range a.Tokens {
 		t.Add("token", k.Name, k.Right.String(), moment(k.Until))
 		if k.Scope != nil {
