@@ -1,5 +1,5 @@
-// Invite lets the users of a program into a group. A user logs in and gets a ticket, by which a node
-// joins that may do what the user may.
+// Invite lets the users of a program into a group. A node shows its user's password to a member,
+// and may then do what the user may.
 package main
 
 import (
@@ -7,13 +7,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log"
-	"net"
-	"net/http"
-	"net/url"
+	"strings"
 	"sync"
-	"time"
 
 	"golang.org/x/crypto/bcrypt"
 
@@ -39,60 +35,47 @@ const nobody = "$2a$10$XPHnjbCgD0zIEG8MOzWZge2SUz4mbbkS0PHwPBMVQbSuLQQR.vbYW"
 // Office lets users log in. The users are not in the group, because each member stores all of its rows.
 type Office struct {
 	group *logmesh.Group
-	mu    sync.Mutex // held during a login, so that no ticket is made after dismiss
-	users map[string]User
+	users sync.Map // a User for each name
 }
 
-func newOffice(g *logmesh.Group) *Office {
-	return &Office{group: g, users: map[string]User{
-		"ada": {"$2a$10$joKUAxG2J3PuU/jYr.ZksePpks7t9bHWVq9be0bvRFKy9uulLJA1G", logmesh.RightWrite},
-		"bob": {"$2a$10$oXYu7BjUvKgEIz30IfQku.2l0hOJzLBTYnFPFYRBxZ/Od50ois7Ym", logmesh.RightRead},
-	}}
+// openOffice founds a restricted group on a node, and admits the nodes of users to it.
+func openOffice(ctx context.Context, node *logmesh.Node) (o *Office, err error) {
+	o = &Office{}
+	o.users.Store("ada", User{"$2a$10$joKUAxG2J3PuU/jYr.ZksePpks7t9bHWVq9be0bvRFKy9uulLJA1G", logmesh.RightWrite})
+	o.users.Store("bob", User{"$2a$10$oXYu7BjUvKgEIz30IfQku.2l0hOJzLBTYnFPFYRBxZ/Od50ois7Ym", logmesh.RightRead})
+	if o.group, err = node.Join(ctx, logmesh.GroupConfig{Key: logmesh.NewKey(), Found: true, Admit: o.login}, shop); err != nil {
+		return nil, err
+	}
+	return o, o.group.Restrict(ctx) // from now on, the group key alone lets nobody in
 }
 
-// ServeHTTP answers a login with a ticket for one node. Tickets are secrets: between machines, use TLS.
-func (o *Office) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	name, password := r.PostFormValue("name"), r.PostFormValue("password")
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	user := o.users[name]
+// login checks the credential of a node, which is NAME:PASSWORD.
+func (o *Office) login(_ context.Context, _ logmesh.PeerID, credential string) (logmesh.Admission, error) {
+	name, password, _ := strings.Cut(credential, ":")
+	found, _ := o.users.Load(name)
+	user, _ := found.(User)
 	if bcrypt.CompareHashAndPassword([]byte(cmp.Or(user.hash, nobody)), []byte(password)) != nil {
-		http.Error(w, "wrong name or password", http.StatusForbidden)
-		return
+		return logmesh.Admission{}, &logmesh.RefusedError{Reason: "wrong name or password"}
 	}
-	_ = o.group.Revoke(r.Context(), name) // the ticket of an earlier login, if there was one
-	ticket, err := o.group.Invite(r.Context(), logmesh.Invitation{Name: name, Right: user.right, Expires: time.Minute})
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		return
-	}
-	fmt.Fprint(w, ticket)
+	return logmesh.Admission{Name: name, Right: user.right}, nil
 }
 
 // dismiss ends the logins of a user, and removes all nodes of the user from the group.
 func (o *Office) dismiss(ctx context.Context, name string) error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	delete(o.users, name)
+	o.users.Delete(name)
 	return o.group.RevokeNodes(ctx, name)
 }
 
-// join logs in, and starts a node that joins the group by the ticket.
-func join(ctx context.Context, page, name, password string) (*logmesh.Group, error) {
-	answer, err := http.PostForm(page, url.Values{"name": {name}, "password": {password}})
+// join starts a node that logs in at the office. The addresses have the office's peer id, so no other node gets the password.
+func join(ctx context.Context, office []string, login string) (*logmesh.Group, error) {
+	node, err := logmesh.Open(ctx, logmesh.Config{
+		Peers:      office,
+		Credential: func(context.Context, logmesh.PeerID) (string, error) { return login, nil },
+	})
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Body.Close()
-	ticket, err := io.ReadAll(answer.Body)
-	if err != nil || answer.StatusCode != http.StatusOK {
-		return nil, errors.Join(err, errors.New(string(ticket)))
-	}
-	node, err := logmesh.Open(ctx, logmesh.Config{Peers: []string{string(ticket)}})
-	if err != nil {
-		return nil, err
-	}
-	group, err := node.Join(ctx, logmesh.GroupConfig{}, shop) // the ticket has the group key
+	group, err := node.Join(ctx, logmesh.GroupConfig{}, shop) // the office answers with the group key
 	if err == nil {
 		_, err = group.Wait(ctx, logmesh.Online)
 	}
@@ -112,22 +95,13 @@ func run(ctx context.Context) error {
 		return err
 	}
 	defer node.Close() //nolint:errcheck // the program ends
-	group, err := node.Join(ctx, logmesh.GroupConfig{Key: logmesh.NewKey(), Found: true}, shop)
-	if err == nil {
-		err = group.Restrict(ctx) // from now on, the group key alone lets nobody in
-	}
+	office, err := openOffice(ctx, node)
 	if err != nil {
 		return err
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return err
-	}
-	office := newOffice(group)
-	go http.Serve(l, office) //nolint:errcheck,gosec // it ends with the program
-	for _, login := range [][2]string{{"ada", "green tea"}, {"bob", "black tea"}} {
-		name := login[0]
-		member, err := join(ctx, "http://"+l.Addr().String(), name, login[1])
+	for _, login := range []string{"ada:green tea", "bob:black tea"} {
+		name, _, _ := strings.Cut(login, ":")
+		member, err := join(ctx, node.Addrs(), login)
 		if err != nil {
 			return err
 		}

@@ -1,30 +1,28 @@
 package main
 
 import (
-	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/logmesh/logmesh"
-	"github.com/logmesh/logmesh/logmeshtest"
 	"github.com/logmesh/logmesh/machine"
 )
 
 func TestUsersHaveTheirRights(t *testing.T) {
-	g := logmeshtest.New(t, 3, shop).Member(0)
-	require.NoError(t, g.Restrict(t.Context()))
-	office := newOffice(g)
-	web := httptest.NewServer(office)
-	defer web.Close()
+	server, err := logmesh.Open(t.Context(), logmesh.Config{})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, server.Close()) })
+	office, err := openOffice(t.Context(), server)
+	require.NoError(t, err)
 	login := func(name, password string) *logmesh.Group {
-		member, err := join(t.Context(), web.URL, name, password)
+		member, err := join(t.Context(), server.Addrs(), name+":"+password)
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, member.Node().Close()) })
 		return member
 	}
 	refused := func(name, password string) {
-		_, err := join(t.Context(), web.URL, name, password)
+		_, err := join(t.Context(), server.Addrs(), name+":"+password)
 		require.ErrorContains(t, err, "wrong name or password")
 	}
 	refused("ada", "black tea")
