@@ -21,6 +21,9 @@ var norun = map[string]map[string]string{
 	"README.md": {
 		"go get": "it needs a published version, and minutes; .ci/run has a small quick start, and go test is what runs this",
 	},
+	"docs/admission.md": {
+		"kubectl get": "it needs a cluster: the page runs a rule with --keys before",
+	},
 	"docs/dht.md": {
 		"logmesh run --data node1": "it needs a DHT: internal/ops/cli/testdata/dht.txtar has one",
 	},
