@@ -153,7 +153,7 @@ func (d *Desk) prolong(ctx context.Context, peer codec.PeerID, q *codec.Credenti
 			return nil, nil
 		case !ok && d.m.Check == nil && len(access.Rules(tx, log)) == 0:
 			return nil, unable("the group has no rule for tokens: an operator can make one with `logmesh access trust`")
-		case !ok || permit.Replica != q.Replica || permit.Ephemeral != q.Ephemeral || barred(tx, &i, peer) != nil:
+		case !ok || i.ForReplicas() != q.Replica || permit.Replica != q.Replica || permit.Ephemeral != q.Ephemeral || barred(tx, &i, peer) != nil:
 			return nil, refuse("the node needs a credential")
 		case permit.Fresh(tx):
 			return nil, nil

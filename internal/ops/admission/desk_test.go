@@ -244,3 +244,20 @@ func TestRulesEndWithTheirLog(t *testing.T) {
 	o.requireRefused(o.show("bob", token), "has admitted another node")
 	require.Equal(t, admitted, o.show("ada", token))
 }
+
+func TestPermitKeepsItsKind(t *testing.T) {
+	o := newOffice(t)
+	require.Equal(t, admitted, o.desk.Answer(t.Context(), "pod", &codec.Credential{Secret: []byte(o.issuer.Token(nil)), Replica: true, Ephemeral: true}))
+	o.requireRefused(o.show("pod", ""), "needs a credential")
+	o.write(func(tx *state.Tx) {
+		_, i, _ := access.FindPermit(tx, testLog, "pod")
+		_, _, returns := access.Returning(tx, testLog, "pod")
+		require.True(t, i.ForReplicas() && i.Ephemeral && !returns, "no leader admits it as a member")
+	})
+
+	require.Equal(t, admitted, o.show("ada", o.issuer.Token(nil)))
+	rule := storedRule(o.issuer)
+	rule.Replica = true
+	o.write(func(tx *state.Tx) { access.SetRule(tx, testLog, rule) })
+	o.requireRefused(o.show("ada", ""), "needs a credential")
+}

@@ -54,7 +54,9 @@ func TestTokens(t *testing.T) {
 	rule := storedRule(i)
 	strict := storedRule(i)
 	strict.PeerClaim = "eat_nonce"
-	strict.Claims = map[string]string{"/kubernetes.io/pod/name": "till-1", "https://x.test/a": "b", "/a~1b/c": "d", "secure": "true", "project": "12345678901234567890", "groups": "shops"}
+	strict.Claims = map[string]string{
+		"/kubernetes.io/pod/name": "till-1", "https://x.test/a": "b", "/a~1b/c": "d", "secure": "true", "project": "12345678901234567890", "groups": "shops",
+	}
 	attested := func(change claims) string {
 		all := claims{
 			"kubernetes.io": claims{"pod": claims{"name": "till-1"}}, "https://x.test/a": "b", "a/b": claims{"c": "d"}, "secure": true,
