@@ -40,7 +40,11 @@ func (d *Denial) Reason() string {
 	if d.Has == 0 {
 		return fmt.Sprintf("the group is restricted, and node %s is no member: an operator can invite it: logmesh ticket --right %v", peer, d.Need)
 	}
-	return fmt.Sprintf("node %s may %v, not %v; an operator can change that: logmesh access set %s --right %v", peer, d.Has, d.Need, peer, d.Need)
+	remedy := "an operator can change that"
+	if d.Need == codec.RightOperate { // no replica can have it
+		remedy = "ask a voter. If the node is a member, " + remedy
+	}
+	return fmt.Sprintf("node %s may %v, not %v; %s: logmesh access set %s --right %v", peer, d.Has, d.Need, remedy, peer, d.Need)
 }
 
 // Rights returns the configuration that says what others may do on a node. newest is the newest one that the node has.

@@ -44,14 +44,15 @@ BEHIND is how many entries it lacked then. --json has all replicas.`,
 		if err != nil {
 			return err
 		}
+		if name != "" && len(r.List) == 0 && !a.json {
+			return fmt.Errorf("no replica is called %q", name)
+		}
 		lines := show.Fleet(r)
 		if len(r.List) > 0 {
 			lines = append(lines, a.tableLines(show.Replicas(r))...)
 		}
 		if more := r.Connected + r.Absent - len(r.List); more > 0 && name == "" {
 			lines = append(lines, fmt.Sprintf("and %s more: --all lists them", show.Count(more)))
-		} else if name != "" && len(r.List) == 0 {
-			lines = append(lines, fmt.Sprintf("no replica is called %q", name))
 		}
 		return a.print(r, lines)
 	})
