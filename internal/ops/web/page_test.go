@@ -295,6 +295,13 @@ func testToken(t *testing.T, b *webtest.Browser) {
 	p.Clean()
 }
 
+// noReplicas answers the page's question for the replicas.
+type noReplicas struct{ api.Fleet }
+
+func (noReplicas) Replicas(context.Context) (logmesh.Replicas, error) {
+	return logmesh.Replicas{List: []logmesh.ReplicaStatus{}}, nil
+}
+
 // pageToken is a token of the group that may read, until the test revokes it.
 type pageToken struct {
 	api.AccessControl
@@ -318,7 +325,7 @@ func (a *pageToken) CheckToken(_ context.Context, secret string) (string, logmes
 func testRights(t *testing.T, b *webtest.Browser) {
 	now, token := restricted(), &pageToken{}
 	node := httptest.NewServer(api.NewServer(api.Node{
-		Web: web.New(), Events: noEvents{}, Tables: machinetest.New(), Access: token, AskToken: true,
+		Web: web.New(), Events: noEvents{}, Fleet: noReplicas{}, Tables: machinetest.New(), Access: token, AskToken: true,
 		Status: func() logmesh.Status {
 			st := now.Status
 			if token.gone.Load() {
@@ -394,7 +401,7 @@ func (noEvents) LastEvent() uint64                                     { return 
 func testProxied(t *testing.T, b *webtest.Browser) {
 	now := caughtUp()
 	node := httptest.NewServer(api.NewServer(api.Node{
-		Web: web.New(), Events: noEvents{}, Tables: machinetest.New(),
+		Web: web.New(), Events: noEvents{}, Fleet: noReplicas{}, Tables: machinetest.New(),
 		Status: func() logmesh.Status { return now.Status },
 		Peers:  func() []logmesh.PeerStatus { return now.Peers },
 		Syncs:  func(int) []logmesh.SyncStatus { return nil },
