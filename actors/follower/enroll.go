@@ -33,12 +33,6 @@ func (e *enroller) need(denier codec.PeerID) {
 	e.ask(denier, enrollTries)
 }
 
-// final reports whether a refusal comes from a leader that knows all that this replica knows. A deposed one does not, and
-// neither does that of another log.
-func (e *enroller) final(refusal codec.Answer) bool {
-	return refusal.Config.Log == e.f.Ledger.LogID() && refusal.Index >= e.f.store.last()
-}
-
 // enrollTries limits the calls after one denial.
 const enrollTries = 8
 
@@ -53,7 +47,7 @@ func (e *enroller) ask(server codec.PeerID, tries int) {
 			case a.Status == codec.CallOK:
 				e.problem = ""
 				f.child.Hurry(f.Sched.Now())
-			case a.Status == codec.CallRefused && f.cfg.Loaded && e.final(a):
+			case a.Status == codec.CallRefused && f.cfg.Loaded && replica.Final(a, f.Ledger.LogID(), f.store.last()):
 				f.Logger.Warn("the leader refuses this replica", "peer", server, "why", a.Reason)
 				f.Fail(f.cfg.Revoked(f.store.last(), a.Reason))
 			case a.Status == codec.CallRefused: // an operator may still admit it

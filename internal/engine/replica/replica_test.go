@@ -151,6 +151,13 @@ func TestWitnesses(t *testing.T) {
 	require.True(t, Witness{Peer: "x"}.Believed(known))
 }
 
+func TestFinal(t *testing.T) {
+	refusal := codec.Answer{Status: codec.CallRefused, Index: 7, Config: codec.Configuration{Log: codec.LogID{1}}}
+	require.True(t, Final(refusal, codec.LogID{1}, 7))
+	require.False(t, Final(refusal, codec.LogID{1}, 8), "the leader was deposed")
+	require.False(t, Final(refusal, codec.LogID{2}, 7), "the group was recovered")
+}
+
 func TestRelate(t *testing.T) {
 	config := func(index codec.Index, logs ...byte) codec.Configuration {
 		c := configOf("a")

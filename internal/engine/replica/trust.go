@@ -104,6 +104,12 @@ func Relate(known, stated codec.Configuration) Kinship {
 	return Unrelated
 }
 
+// Final reports whether a refusal comes from a leader that knows all of a replica's log, up to its last index. A deposed one
+// does not, and neither does that of another log.
+func Final(refusal codec.Answer, log codec.LogID, last codec.Index) bool {
+	return refusal.Config.Log == log && refusal.Index >= last
+}
+
 // Age returns the time that has passed since at. The monotonic clock stops while a machine is suspended, and the wall clock
 // may be set back, so the greater of both counts.
 func Age(now, at time.Time) time.Duration { return max(now.Sub(at), now.Round(0).Sub(at.Round(0)), 0) }

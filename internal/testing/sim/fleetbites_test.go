@@ -52,6 +52,10 @@ var fleetMistakes = []mistake{
 		"return !known.Restricted ||", "return MISTAKE || !known.Restricted ||", 100,
 	},
 	{
+		"replica: a known server is no witness", "internal/engine/replica/trust.go",
+		"slices.Contains(Servers(known), w.Peer)\n", "slices.Contains(Servers(known), w.Peer) && !MISTAKE\n", 100,
+	},
+	{
 		"replica: no invitation makes a witness", "internal/engine/replica/trust.go",
 		"|| w.Anchored ||", "|| w.Anchored && !MISTAKE ||", 100,
 	},
@@ -108,6 +112,10 @@ var fleetMistakes = []mistake{
 		"replica: the denial of any parent stops it", "actors/follower/follower.go",
 		"	case a.Status == codec.FeedDenied:\n",
 		"	case a.Status == codec.FeedDenied && f.cfg.Loaded && MISTAKE:\n		f.Fail(f.cfg.Revoked(0, a.Reason))\n	case a.Status == codec.FeedDenied:\n", 100,
+	},
+	{
+		"replica: its row ends with the invitation", "internal/engine/membership/replicas.go",
+		"	if row.Valid(tx, v.log()) {\n", "	if _, invited := v.invitation(tx, peer, v.replicas.get(peer)); row.Valid(tx, v.log()) && (invited || !MISTAKE) {\n", 100,
 	},
 	{
 		"replica: its admission outlasts a recovery", "internal/engine/access/replica.go",
