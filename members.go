@@ -229,6 +229,11 @@ func (g *Group) mayReturn(ctx context.Context, id codec.RaftID, left bool) (bool
 	if left && !config.Restricted {
 		return true, nil
 	}
+	if g.node.showsCredential(g.cfg) {
+		renew, cancel := context.WithTimeout(ctx, returnWait)
+		_ = g.node.newcomer(g.cfg).Renew(renew, nil) // the leader's answer decides
+		cancel()
+	}
 	// The handler of a group that is not started drops all messages.
 	idle := actors.New(actors.Config{Self: g.node.id, Group: g.id, Ledger: g.member.Ledger, Logger: g.node.log.With("group", g.cfg.Name)})
 	defer idle.Close()

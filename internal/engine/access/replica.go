@@ -72,6 +72,7 @@ func ChangeReplica(tx *state.Tx, log codec.LogID, peer codec.PeerID, right codec
 		return false
 	}
 	readInvitations(tx)
+	endPermit(tx, peer)
 	SetReplica(tx, log, peer, codec.Grant{Right: right, Invitation: r.Invitation, Ends: ends})
 	return true
 }
@@ -82,6 +83,7 @@ func RemoveReplica(tx *state.Tx, log codec.LogID, peer codec.PeerID) bool {
 	r, found := FindReplica(tx, peer)
 	if found {
 		readInvitations(tx)
+		endPermit(tx, peer)
 		r.Removed, r.Log, r.Index = true, log, tx.Index
 		replicas.set(tx, admission{Peer: string(peer)}, r, 0)
 	}

@@ -32,12 +32,20 @@ type ruleRow struct {
 // Keyless reports whether only permits admit by the invitation.
 func (i *Invitation) Keyless() bool { return len(i.PublicKey()) == 0 }
 
-// SetKeyless adds a keyless invitation, or changes it. A change keeps its permits. The name must not be taken by anything else.
+// SetKeyless adds a keyless invitation, or changes it. A change keeps its permits, and raises no right of theirs.
+// The name must not be taken by anything else.
 func SetKeyless(tx *state.Tx, log codec.LogID, name string, right codec.Right, onlyReplicas bool) Invitation {
 	i, found := Find(tx, name)
 	if !found || i.Log != log {
 		clearAdmissions(tx, name) // those from before a recovery
 		i = Invitation{Name: name, Nodes: Any, Log: log, Index: tx.Index}
+	}
+	if found && (i.Right != right || i.OnlyReplicas != onlyReplicas) {
+		for peer, r := range returns.all(tx, returns.prefix()) {
+			if r.RaftID == 0 && r.Grant.Invitation == name { // see Invitation.Permit
+				KeepOut(tx, codec.PeerID(peer))
+			}
+		}
 	}
 	i.Right, i.OnlyReplicas = right, onlyReplicas
 	invitations.set(tx, name, i, 0)
@@ -81,6 +89,7 @@ func Rules(tx *state.Tx, log codec.LogID) (all []status.Rule) {
 type Permit struct {
 	Invitation string
 	Index      codec.Index // of the invitation
+	Right      codec.Right // the most that the peer may get
 	Replica    bool        // the peer may only be a replica
 	Ephemeral  bool
 	Until      time.Time // by the group's time
@@ -110,13 +119,13 @@ func FindPermit(tx *state.Tx, log codec.LogID, peer codec.PeerID) (Permit, Invit
 	if !ok {
 		return Permit{}, Invitation{}, false
 	}
-	i.OnlyReplicas, i.Ephemeral = i.OnlyReplicas || p.Replica, p.Ephemeral
+	i.Right, i.OnlyReplicas, i.Ephemeral = min(i.Right, p.Right), i.OnlyReplicas || p.Replica, p.Ephemeral
 	return p, i, true
 }
 
 // Permit lets a peer use the keyless invitation, or prolongs its permit.
 func (i *Invitation) Permit(tx *state.Tx, peer codec.PeerID, replica, ephemeral bool) {
-	p := Permit{Invitation: i.Name, Index: i.Index, Replica: replica, Ephemeral: ephemeral}
+	p := Permit{Invitation: i.Name, Index: i.Index, Right: i.Right, Replica: replica, Ephemeral: ephemeral}
 	p.Until = tx.Now.Add(p.lasts())
 	permits.set(tx, admission{permitRows, string(peer)}, p, p.lasts())
 	if former, _ := returns.get(tx, string(peer)); replica || former.RaftID != 0 && former.Log == i.Log {
@@ -129,6 +138,16 @@ func (i *Invitation) Permit(tx *state.Tx, peer codec.PeerID, replica, ephemeral 
 	}
 	grant.Ephemeral = grant.Ephemeral || ephemeral
 	returns.set(tx, string(peer), returnRow{Grant: grant, Until: p.Until, Joins: true, Log: i.Log}, p.lasts())
+}
+
+// endPermit ends the permit of a peer, if it has one.
+func endPermit(tx *state.Tx, peer codec.PeerID) {
+	if _, found := permits.get(tx, admission{permitRows, string(peer)}); found {
+		tx.Delete(permits.key(admission{permitRows, string(peer)}))
+	}
+	if r, found := returns.get(tx, string(peer)); found && r.RaftID == 0 {
+		KeepOut(tx, peer)
+	}
 }
 
 // User returns the peer that the token with an id has admitted.

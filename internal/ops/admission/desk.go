@@ -256,7 +256,8 @@ func (d *Desk) plan(tx *state.Tx, peer codec.PeerID, q *codec.Credential, a acce
 	}
 	permit, _, ok := access.FindPermit(tx, log, peer)
 	current := exists && i.Right == a.Right
-	if used && current && ok && permit.Invitation == a.Name && permit.Replica == q.Replica && permit.Ephemeral == q.Ephemeral && permit.Fresh(tx) {
+	same := permit.Invitation == a.Name && permit.Right == a.Right && permit.Replica == q.Replica && permit.Ephemeral == q.Ephemeral
+	if used && current && ok && same && permit.Fresh(tx) {
 		return nil, nil
 	}
 	return func() {

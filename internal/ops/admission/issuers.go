@@ -80,11 +80,12 @@ func (is *issuers) refresh(ctx context.Context, at string) ([]jose.JSONWebKey, e
 		return nil, errKeysLater
 	}
 	i.fetching = true
+	failed := i.failed
 	is.mu.Unlock()
 
 	began := time.Now()
 	keys, err := is.fetch(ctx, at)
-	if err != nil {
+	if err != nil && !failed { // strangers can cause fetches
 		is.log.Warn("the keys of an issuer cannot be fetched, so new nodes with its tokens wait", "addr", at, "err", err)
 	}
 	is.mu.Lock()

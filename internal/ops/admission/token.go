@@ -122,6 +122,7 @@ func (is *issuers) match(ctx context.Context, rules []status.Rule, t *token, pee
 		return status.Rule{}, foreign("no rule of the group names the issuer of the token: its claim iss must be equal, also in a slash at the end")
 	}
 	var later error
+	var possible codec.Right // the highest right of a rule that fits, and whose keys are missing
 	var reasons []string
 	signed := map[string]bool{} // by the keys of a rule; empty: those that the token's issuer publishes
 	for _, r := range rules {
@@ -131,11 +132,16 @@ func (is *issuers) match(ctx context.Context, rules []status.Rule, t *token, pee
 			keys, _ := parseKeySet([]byte(r.Keys)) // CheckRule has made it
 			signed[r.Keys] = t.signedBy(keys)
 		}
+		err := t.fits(r, peer, replica, time.Now())
+		if err == nil && r.Keys == "" && later != nil {
+			possible = max(possible, r.Right)
+		}
 		if !signed[r.Keys] {
 			continue
 		}
-		err := t.fits(r, peer, replica, time.Now())
-		if err == nil {
+		if err == nil && r.Right < possible { // the node would keep the lower right
+			return status.Rule{}, later
+		} else if err == nil {
 			return r, nil
 		}
 		if !slices.Contains(reasons, err.Error()) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -267,4 +269,59 @@ func TestPermitHasEnded(t *testing.T) {
 	c.put(0, "a", "1")
 	cfg.Credential = showing(issuer.Token(nil)).Credential
 	require.Equal(t, "1", c.read("a", online(t, cfg, group).group.View))
+}
+
+// A node that was accepted, and has not joined yet, gets the lower right of the old rule and the new one.
+func TestRuleIsReplaced(t *testing.T) {
+	t.Parallel()
+	for _, rights := range [][2]logmesh.Right{{logmesh.RightRead, logmesh.RightOperate}, {logmesh.RightOperate, logmesh.RightRead}} {
+		c, issuer, rule := trusting(t, 1, rights[0])
+		node := openNode(t, showing(issuer.Token(nil), c.addrs...))
+		key, err := node.ShowCredential(testContext(t), logmesh.GroupConfig{})
+		require.NoError(t, err)
+		rule.Claims, rule.Right = map[string]string{"sub": "another"}, rights[1]
+		require.NoError(t, c.group[0].Trust(testContext(t), rule))
+		g := joinGroup(t, node, logmesh.GroupConfig{Key: key})
+		waitFor(t, g, logmesh.Online)
+		m, _ := byPeer(g.Status(), node.ID())
+		require.Equal(t, logmesh.RightRead, m.Right)
+		require.NotContains(t, strings.Join(logmesh.TicketTo(c.group[0].Status()).Peers, " "), node.ID(), "a reader must not get the tokens of others")
+	}
+}
+
+// A former member that may not return comes back with a new token.
+func TestReturnWithANewToken(t *testing.T) {
+	t.Parallel()
+	c, issuer, rule := trusting(t, 1, logmesh.RightRead)
+	cfg, ctx := showing(issuer.Token(nil), c.addrs...), testContext(t)
+	cfg.Data = t.TempDir()
+	node := online(t, cfg, logmesh.GroupConfig{})
+	require.NoError(t, node.group.Leave(ctx))
+	require.NoError(t, node.Close())
+	require.NoError(t, c.group[0].Revoke(ctx, rule.Name))
+	require.NoError(t, c.group[0].Trust(ctx, rule))
+	cfg.Credential = showing(issuer.Token(nil)).Credential
+	online(t, cfg, logmesh.GroupConfig{})
+}
+
+// The permit of a member makes a replica, too. After the removal of that, it admits nobody.
+func TestRemovedReplicaLosesItsPermit(t *testing.T) {
+	t.Parallel()
+	c, issuer, _ := trusting(t, 1, logmesh.RightWrite)
+	cfg := showing(issuer.Token(nil), c.addrs...)
+	cfg.Data = t.TempDir()
+	node := openNode(t, cfg)
+	key, err := node.ShowCredential(testContext(t), logmesh.GroupConfig{})
+	require.NoError(t, err)
+	require.NoError(t, node.Close())
+
+	cfg.Replica, cfg.Credential = true, showing("").Credential
+	replica := online(t, cfg, logmesh.GroupConfig{Key: key, MaxLag: 6 * time.Second})
+	require.NoError(t, c.group[0].RemoveReplica(testContext(t), replica.ID()))
+	require.NoError(t, replica.Close())
+	require.NoError(t, os.RemoveAll(filepath.Join(cfg.Data, "groups")))
+	cfg.Replica = false
+	member := joinGroup(t, openNode(t, cfg), logmesh.GroupConfig{Key: key})
+	require.Equal(t, replica.ID(), member.Node().ID())
+	waitFor(t, member, func(s logmesh.Status) bool { return strings.Contains(s.Detail, "no valid invitation") })
 }
