@@ -8,9 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/status"
 )
 
@@ -28,15 +30,17 @@ type Producer[T any] struct{ *producer }
 // A producer is the part of a Producer that does not depend on the type of the items.
 type producer struct {
 	service  string
+	host     Host
 	shared   *Shared
 	listener io.Closer
 	epoch    []byte
 	room     uint64 // items in buf
 
 	mu        sync.Mutex
-	changed   sync.Cond // signals changes of consumers and closed
-	buf       buffer    // a position is the number of an item
-	bytes     uint64    // of all items
+	changed   sync.Cond     // signals the end of an outlet
+	opened    chan struct{} // is closed and replaced for a new outlet, and by Close
+	buf       buffer        // a position is the number of an item
+	bytes     uint64        // of all items
 	closed    bool
 	consumers map[*outlet]bool
 	cut       int // consumers that Close disconnected
@@ -59,7 +63,7 @@ type outlet struct {
 func (s Stream[T]) Produce(h Host) (*Producer[T], error) {
 	p := &producer{
 		service: s.service(), shared: h.Shared(), epoch: []byte(rand.Text()), room: uint64(orDefault(s.Buffer, defaultBuffer)), //nolint:gosec // it is positive
-		consumers: map[*outlet]bool{},
+		host: h, consumers: map[*outlet]bool{}, opened: make(chan struct{}),
 	}
 	p.changed.L = &p.mu
 	limit := orDefault(s.MaxConsumers, 1000)
@@ -97,22 +101,69 @@ func (p *Producer[T]) Send(v T) error {
 }
 
 // Consumers waits until at least n consumers are connected, and returns all of them. If
-// n is zero, it returns immediately.
+// n is zero, it returns immediately. Each node counts once, and gets the items that are sent from then on.
 func (p *Producer[T]) Consumers(ctx context.Context, n int) ([]Peer, error) {
-	defer context.AfterFunc(ctx, func() { p.mu.Lock(); p.changed.Broadcast(); p.mu.Unlock() })()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for len(p.consumers) < n && ctx.Err() == nil && !p.closed {
-		p.changed.Wait()
+	return p.await(ctx, n, func(all []Peer) ([]Peer, <-chan struct{}, error) { return all, nil, nil })
+}
+
+// ConsumersWithTag is like Consumers, but counts and returns only the consumers that have a tag. The others still get the items.
+// A node's tags may arrive some seconds after its connection. A replica has the tags with which it has connected.
+func (p *Producer[T]) ConsumersWithTag(ctx context.Context, n int, tag string) ([]Peer, error) {
+	return p.await(ctx, n, func(all []Peer) (tagged []Peer, changed <-chan struct{}, err error) {
+		known, changed := p.host.Lookup("")
+		if changed == nil {
+			return nil, nil, errClosed
+		}
+		tags := make(map[codec.PeerID][]string, len(known))
+		for _, peer := range known {
+			tags[peer.ID] = peer.Tags
+		}
+		for _, peer := range all {
+			if now, ok := tags[peer.ID]; ok {
+				peer.Tags = now
+			}
+			if slices.Contains(peer.Tags, tag) {
+				tagged = append(tagged, peer)
+			}
+		}
+		return tagged, changed, nil
+	})
+}
+
+// await waits until choose returns at least n of the consumers. It calls choose again for a new consumer, and when its channel is closed.
+func (p *producer) await(ctx context.Context, n int, choose func(all []Peer) ([]Peer, <-chan struct{}, error)) ([]Peer, error) {
+	for {
+		var all []Peer
+		p.mu.Lock()
+		for c := range p.consumers {
+			if !c.closed { // its node may have another outlet already
+				all = append(all, c.peer)
+			}
+		}
+		closed, opened := p.closed, p.opened
+		p.mu.Unlock()
+		peers, changed, err := choose(all)
+		if len(peers) >= n {
+			return peers, nil
+		}
+		if closed {
+			err = errProducerClosed
+		}
+		if err := cmp.Or(ctx.Err(), err); err != nil {
+			return peers, err
+		}
+		select {
+		case <-opened:
+		case <-changed:
+		case <-ctx.Done():
+		}
 	}
-	var peers []Peer
-	for c := range p.consumers {
-		peers = append(peers, c.peer)
-	}
-	if len(peers) >= n {
-		return peers, nil
-	}
-	return peers, cmp.Or(ctx.Err(), errProducerClosed)
+}
+
+// wake makes await look again. p.mu is held.
+func (p *producer) wake() {
+	close(p.opened)
+	p.opened = make(chan struct{})
 }
 
 // Close waits up to 5 seconds until the connected consumers have received all items, and
@@ -124,7 +175,7 @@ func (p *Producer[T]) Close() error {
 		return nil
 	}
 	p.closed = true
-	p.changed.Broadcast()
+	p.wake()
 	for c := range p.consumers {
 		c.changed.Signal()
 	}
@@ -216,7 +267,7 @@ func (p *producer) open(peer Peer, conn io.Closer, from position, limit int) (c 
 	c = &outlet{peer: peer, conn: conn, next: max(from.next, p.buf.first)}
 	c.changed.L = &p.mu
 	p.consumers[c] = true
-	p.changed.Broadcast()
+	p.wake()
 	return c, appendFrame(nil, frameStart, c.next, p.epoch)
 }
 
