@@ -225,7 +225,13 @@ func (m *Announcement) check() error {
 	)
 }
 
-func (m *Connect) check() error { return checkText("service", m.Service, MaxServiceBytes) }
+func (m *Connect) check() error {
+	err := checkText("service", m.Service, MaxServiceBytes)
+	if err == nil && m.Tags != nil {
+		err = checkTexts("tags", *m.Tags, MaxTags, MaxTagBytes)
+	}
+	return err
+}
 
 func (m *Punch) check() error { return checkAddrs(m.Addrs) }
 

@@ -96,6 +96,7 @@ type Replica struct {
 	Program string `cbor:"6,keyasint,omitempty"` // its version
 	Keys    []byte `cbor:"7,keyasint,omitempty"` // KeyNameBytes for each group key that it accepts
 	Places  uint32 `cbor:"8,keyasint,omitempty"` // how many replicas it would feed; 0: it is a leaf
+	Name    string `cbor:"9,keyasint,omitempty"` // only bonds of NameVersion carry it
 }
 
 // Ask says what a Follow asks for.
@@ -217,6 +218,7 @@ func (r *Replica) check() error {
 		return fmt.Errorf("%d bytes of names of keys", len(r.Keys))
 	}
 	return errors.Join(checkText("peer id", string(r.Peer), maxPeer), checkText("peer id", string(r.Parent), maxPeer), checkIndex(r.Applied),
+		checkText("name", r.Name, MaxNodeName),
 		checkText("version", r.Program, MaxProgram), checkCount("keys", len(r.Keys)/KeyNameBytes, MaxKeys), checkCount("places", int(min(r.Places, MaxPlaces+1)), MaxPlaces))
 }
 

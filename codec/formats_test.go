@@ -95,7 +95,7 @@ func eachField(visit func(name, key string, optional bool, typ reflect.Type)) {
 
 // messagesHash is a hash of all messages of LatestVersion: of their fields, and of
 // the limits of their frames.
-const messagesHash = "28eecdd1e488567b946325003d0be8147cdc881b82ec75f6f3dafaf46af46c2d"
+const messagesHash = "4dd142ee710d44453585078ad3b412aefbd04873891202562ea8f2777de78568"
 
 // A message must not change under one version: nodes of the commit before this one
 // would refuse it.

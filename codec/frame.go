@@ -74,6 +74,9 @@ const (
 	TypeEnroll FrameType = 0x83
 
 	TypeInvoke FrameType = 0x88
+
+	TypeAskNames FrameType = 0x8c
+	TypeNames    FrameType = 0x8d
 )
 
 // frameTypes has every message's name and the greatest size of its body in bytes.
@@ -129,7 +132,7 @@ var frameTypes = map[FrameType]struct {
 
 	TypeAnnouncement: {"Announcement", 32 << 10},
 
-	TypeConnect: {"Connect", 1 << 10},
+	TypeConnect: {"Connect", 2 << 10},
 
 	TypePunch: {"Punch", 8 << 10},
 
@@ -142,6 +145,9 @@ var frameTypes = map[FrameType]struct {
 	TypeEnroll: {"Enroll", 1 << 10},
 
 	TypeInvoke: {"Invoke", 65 << 10},
+
+	TypeAskNames: {"AskNames", 66 << 10},
+	TypeNames:    {"Names", 34 << 10},
 }
 
 func (t FrameType) String() string {

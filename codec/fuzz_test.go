@@ -80,6 +80,8 @@ func FuzzAnswer(f *testing.F)              { fuzzMessage(f, TypeAnswer) }
 func FuzzFollow(f *testing.F)              { fuzzMessage(f, TypeFollow) }
 func FuzzFeed(f *testing.F)                { fuzzMessage(f, TypeFeed) }
 func FuzzSign(f *testing.F)                { fuzzMessage(f, TypeSign) }
+func FuzzAskNames(f *testing.F)            { fuzzMessage(f, TypeAskNames) }
+func FuzzNames(f *testing.F)               { fuzzMessage(f, TypeNames) }
 func FuzzAnnouncement(f *testing.F)        { fuzzMessage(f, TypeAnnouncement) }
 
 // FuzzBlocks holds the two decoders of Blocks against each other.

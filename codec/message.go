@@ -471,6 +471,9 @@ type Announcement struct {
 type Connect struct {
 	Group   GroupID `cbor:"1,keyasint"` // zero: the service is offered to the network
 	Service string  `cbor:"2,keyasint"`
+
+	// Tags are those of a replica, which makes no announcements. Only bonds of NameVersion carry them. The pointer keeps Connect comparable.
+	Tags *[]string `cbor:"3,keyasint,omitempty"`
 }
 
 // Challenge asks a process to prove that it runs. A process sends it when a member has refused it as a duplicate.

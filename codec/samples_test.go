@@ -102,6 +102,10 @@ func bondSamples() []sample {
 		{"Sign", &Sign{Claim: sampleClaim(), Mark: 25}},
 		{"Answer with a signature", &Answer{Status: CallOK, Signature: make([]byte, signatureSize)}},
 		{"Enroll", &Enroll{}},
+		{"Follow with a name", &Follow{Ask: AskHeads, Self: Replica{Name: "till-7"}}},
+		{"Connect of a replica", &Connect{Service: "stream/prices", Tags: &[]string{"oslo", "till"}}},
+		{"AskNames", &AskNames{Own: "till-7", Peers: []PeerID{alice, bob}}},
+		{"Names", &Names{Own: "server-1", Others: []string{"", "server-2"}}},
 	}
 }
 
@@ -232,7 +236,7 @@ func largest() map[FrameType]Message {
 	}
 	replica := Replica{
 		Peer: peer, Parent: peer, Applied: index, Lag: math.MaxUint32, Stale: true, Program: strings.Repeat("v", MaxProgram),
-		Keys: make([]byte, MaxKeys*KeyNameBytes), Places: MaxPlaces,
+		Keys: make([]byte, MaxKeys*KeyNameBytes), Places: MaxPlaces, Name: name,
 	}
 	all := []Message{
 		&Follow{
@@ -246,6 +250,8 @@ func largest() map[FrameType]Message {
 		&Sign{Claim: claim, Mark: index},
 		&Enroll{},
 		&Invoke{Command: make([]byte, MaxInvocation)},
+		&AskNames{Own: name, Peers: repeat(MaxNames, peer)},
+		&Names{Own: name, Others: repeat(MaxNames, name)},
 		&Hello{Group: hash, Nonce: hash},
 		&Proof{MAC: hash, Log: hash, Machine: machine, Version: word, Before: before},
 		&Accept{MAC: hash, Log: hash, Machine: machine, Version: word},
@@ -298,7 +304,7 @@ func largest() map[FrameType]Message {
 			Groups: repeat(MaxGroups, GroupTag{Group: hash, Log: hash, Role: RoleObserver, Services: bytes.Repeat([]byte{1}, MaxSealedServices/MaxGroups)}),
 			Tags:   repeat(MaxTags, strings.Repeat("t", MaxTagBytes)), Services: repeat(MaxServices, strings.Repeat("s", MaxServiceBytes)),
 		},
-		&Connect{Group: hash, Service: strings.Repeat("s", MaxServiceBytes)},
+		&Connect{Group: hash, Service: strings.Repeat("s", MaxServiceBytes), Tags: &contact.Tags},
 		&Challenge{Group: hash, Nonce: hash, Place: reason},
 		&Statement{Process: make([]byte, processBytes), Place: reason, Signature: make([]byte, signatureBytes)},
 		&Punch{Addrs: addrs, Obstacle: 255, Dial: true},

@@ -34,6 +34,8 @@ func textsOf(v reflect.Value) (out []reflect.Value) {
 		if v.CanSet() && v.Len() > 0 {
 			out = append(out, v)
 		}
+	case reflect.Pointer:
+		out = textsOf(v.Elem())
 	case reflect.Struct:
 		for i := range v.NumField() {
 			out = append(out, textsOf(v.Field(i))...)

@@ -69,7 +69,7 @@ func (g *Group) follow(ctx context.Context, p peer.ID, m *codec.Follow, patience
 	if b.version < codec.ReplicaVersion {
 		return nil, false, errNoReplicas
 	}
-	if b.replica {
+	if m = followFor(b, m); b.replica {
 		defer g.net.idle.hold(p, parentIdle)()
 	}
 	s := b.idleFeed.Swap(nil)
@@ -181,7 +181,7 @@ func (s *stream) answerFollow(ctx context.Context, m *codec.Follow, answered *at
 		return
 	}
 	answered.Store(true)
-	parts, err := feedFrame(feed)
+	parts, err := feedFrame(feedFor(b, feed))
 	for i := 0; err == nil && i < len(parts); i++ {
 		err = s.writeFrames(parts[i])
 	}

@@ -206,6 +206,7 @@ func (g *Group) establish(p peer.ID, nonce codec.Hash, proof codec.Proof, key co
 		close(b.notified)
 	})
 	g.keepLocked(l)
+	g.wg.Go(func() { g.exchangeNames(b) })
 	g.mu.Unlock()
 	g.net.log.Debug("bonded", "group", g.cfg.Name, "peer", b.name, "log_id", log.Short())
 	g.net.relays.consider(p)

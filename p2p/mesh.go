@@ -344,6 +344,9 @@ func (n *Net) watchMesh() {
 
 // SetTags replaces the tags that the node announces.
 func (n *Net) SetTags(tags []string) error {
+	if err := checkTags(tags); err != nil {
+		return err
+	}
 	n.mu.Lock()
 	before := n.tags
 	n.tags = slices.Clone(tags)

@@ -81,6 +81,9 @@ func (m *Mesh) Dial(ctx context.Context, to codec.PeerID, service string) (io.Re
 	if b != nil && b.version < codec.ReplicaVersion && strings.HasPrefix(service, "function/") && caller.CallerRight() == codec.RightRead {
 		return nil, caller.Denied("the peer runs an older version, whose functions need the right write")
 	}
+	if b != nil && b.replica && b.version >= codec.NameVersion && len(m.net.Tags()) > 0 {
+		open.Tags = new(m.net.Tags())
+	}
 	head, err := codec.AppendFrame(nil, open)
 	if err != nil {
 		return nil, err
@@ -242,7 +245,7 @@ func (n *Net) acceptMesh(s network.Stream) network.StreamErrorCode {
 		return codeProtocol
 	}
 	_ = s.SetReadDeadline(time.Time{})
-	m := n.mesh
+	m, replica := n.mesh, false
 	if !open.Group.IsZero() {
 		g := n.group(open.Group)
 		if g == nil {
@@ -256,7 +259,7 @@ func (n *Net) acceptMesh(s network.Stream) network.StreamErrorCode {
 		if right < codec.RightRead { // package mesh checks the right for each call of a function
 			return codeNoRight
 		}
-		if b.replica {
+		if replica = b.replica; replica {
 			defer n.idle.use(b, s.Conn())()
 			defer g.children.guard(b, s, right)()
 		}
@@ -271,7 +274,11 @@ func (n *Net) acceptMesh(s network.Stream) network.StreamErrorCode {
 	}
 	c := &acceptedConn{Stream: s, callerRight: callerRight{m.group, encodePeer(p)}}
 	e, _ := n.nodes.find(p)
-	accept(m.peer(p, e), c)
+	from := m.peer(p, e)
+	if replica && open.Tags != nil {
+		from.Tags = *open.Tags
+	}
+	accept(from, c)
 	_ = c.Close()
 	return 0
 }

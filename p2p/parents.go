@@ -57,6 +57,7 @@ func newParents(g *Group) *parents {
 func (n *Net) startReplica() {
 	for proto, serve := range map[protocol.ID]server{
 		protoReplica: n.serveReplica, protoFeed: n.groupServer(serveFeed), protoSync: n.groupServer(serveSync), protoCall: n.groupServer(serveCall),
+		protoNames: n.groupServer(serveNames),
 	} {
 		n.host.SetStreamHandler(proto, n.handler(serve))
 	}

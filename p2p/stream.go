@@ -53,7 +53,7 @@ type stream struct {
 
 func newStream(s network.Stream, g *Group, b *bond) *stream {
 	buffer := 64 << 10
-	if proto := s.Protocol(); proto == protoCall || proto == protoReply || proto == protoHeartbeat || proto == protoFeed || b.child != nil {
+	if proto := s.Protocol(); proto == protoCall || proto == protoReply || proto == protoHeartbeat || proto == protoFeed || proto == protoNames || b.child != nil {
 		buffer = 1 << 10 // there are few or small frames, or thousands of such streams
 	}
 	st := &stream{
@@ -317,7 +317,7 @@ func (n *Net) groupServer(handle func(*stream, codec.RaftOpen) network.StreamErr
 }
 
 // replicaProtocols are the group protocols that a replica may use.
-var replicaProtocols = []protocol.ID{protoFeed, protoSync, protoCall}
+var replicaProtocols = []protocol.ID{protoFeed, protoSync, protoCall, protoNames}
 
 func readOpen(s network.Stream) (open codec.RaftOpen, err error) {
 	if s.Protocol() == protoRaft || s.Protocol() == protoHeartbeat {

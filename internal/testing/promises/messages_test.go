@@ -17,8 +17,8 @@ import (
 // A Fetch allows outlines only at peers of codec.LinkVersion, and only they get digests: see TestDigestsGoOnlyWhereTheyHelp.
 var (
 	newerSamples = map[string][]string{
-		first:  {"Fetch outlines", "Answer with keys", "Answer of a restricted group", "Answer with a signature"},
-		second: {"Fetch outlines", "Answer with a signature"},
+		first:  {"Answer with a signature", "Connect of a replica", "Fetch outlines", "Answer with keys", "Answer of a restricted group"},
+		second: {"Answer with a signature", "Connect of a replica", "Fetch outlines"},
 	}
 	newerFields = map[string]*regexp.Regexp{
 		first: regexp.MustCompile(`^Answer\.(Keys|Config\.Restricted|Config\.Members\.Grant)[ .]|^(Keys|Present|Restrict|Return|Revoke|SetRight)\.|` +
@@ -28,7 +28,8 @@ var (
 )
 
 // leaderFields order proposals, place the lead and spare links. Only peers of codec.LinkVersion get them. A signature only answers Sign.
-const leaderFields = `^Propose\.(Number|After) |^Progress\.(Priority|Majority|Stance|Successor|Rests) |^Compressed\.|^Answer\.Signature `
+// Only a replica has tags in its Connect, and no release bonds with one.
+const leaderFields = `^Propose\.(Number|After) |^Progress\.(Priority|Majority|Stance|Successor|Rests) |^Compressed\.|^Answer\.Signature |^Connect\.Tags `
 
 // TestMessages: each version decodes what the other encodes. Nodes refuse messages with unknown
 // fields, so a new fact needs a new message, which only nodes of a new protocol version get.
