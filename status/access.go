@@ -21,6 +21,7 @@ type Access struct {
 // RemovedMember may join a restricted group again.
 type RemovedMember struct {
 	Peer       codec.PeerID `json:"peer"`
+	Name       string       `json:"name,omitempty"` // as in MemberStatus
 	Right      codec.Right  `json:"right"`
 	Invitation string       `json:"invitation,omitempty"` // by which it once came
 	Until      time.Time    `json:"until"`                // until when it may return
@@ -98,6 +99,7 @@ type ReplicaKeys struct {
 // MemberKeys has the group keys that a member accepts.
 type MemberKeys struct {
 	Peer      codec.PeerID `json:"peer"`
+	Name      string       `json:"name,omitempty"`  // as in MemberStatus
 	Connected bool         `json:"connected"`       // false: the member is away, and its keys are not known
 	Older     bool         `json:"older,omitempty"` // it did not tell its keys: older programs have one
 	Keys      []string     `json:"keys"`

@@ -9,11 +9,12 @@ import (
 // PeerStatus describes one connected peer. It need not be a member of the group.
 type PeerStatus struct {
 	Peer      codec.PeerID  `json:"peer"`
-	Addr      string        `json:"addr"`      // multiaddr of its end, without /p2p
-	Transport string        `json:"transport"` // tcp, quic-v1, websocket, or relay
-	Direction string        `json:"direction"` // inbound (the peer connected to this node) or outbound
-	Bonded    bool          `json:"bonded"`    // it proved the group key
-	RTT       time.Duration `json:"rtt_ns"`    // round trip; 0: unknown
+	Name      string        `json:"name,omitempty"` // as in MemberStatus
+	Addr      string        `json:"addr"`           // multiaddr of its end, without /p2p
+	Transport string        `json:"transport"`      // tcp, quic-v1, websocket, or relay
+	Direction string        `json:"direction"`      // inbound (the peer connected to this node) or outbound
+	Bonded    bool          `json:"bonded"`         // it proved the group key
+	RTT       time.Duration `json:"rtt_ns"`         // round trip; 0: unknown
 	Streams   int           `json:"streams"`
 	Role      string        `json:"role"`     // in the group: voter, standby, observer, replica, or none
 	Version   string        `json:"version"`  // the program that it claims to run, as in logmesh/1.2.3; empty: unknown

@@ -17,7 +17,8 @@ type Replica struct {
 	Stale  bool          `json:"stale"`
 	MaxLag time.Duration `json:"max_lag_ns"`
 
-	Parent codec.PeerID `json:"parent,omitempty"` // the server or feeder that it follows; empty: it searches one
+	Parent     codec.PeerID `json:"parent,omitempty"` // the server or feeder that it follows; empty: it searches one
+	ParentName string       `json:"parent_name,omitempty"`
 	// Excluded are the parents that sent wrong entries or signatures within the last hour, or withheld heads.
 	Excluded []codec.PeerID `json:"excluded,omitempty"`
 
@@ -67,8 +68,10 @@ type Replicas struct {
 
 // ReplicaStatus describes one replica of a group, as it last reported to its parent.
 type ReplicaStatus struct {
-	Peer   codec.PeerID `json:"peer"`
-	Parent codec.PeerID `json:"parent,omitempty"` // empty: it is absent
+	Peer       codec.PeerID `json:"peer"`
+	Name       string       `json:"name,omitempty"`   // as in MemberStatus
+	Parent     codec.PeerID `json:"parent,omitempty"` // empty: it is absent
+	ParentName string       `json:"parent_name,omitempty"`
 
 	Applied codec.Index   `json:"applied"`
 	Lag     time.Duration `json:"lag_ns"` // at the time of its report

@@ -24,9 +24,10 @@ const (
 type Status struct {
 	Network string       `json:"network"`
 	Group   string       `json:"group"`
-	Machine string       `json:"machine"` // format of the log's entries
-	Log     codec.LogID  `json:"log"`     // zero: unknown
-	Peer    codec.PeerID `json:"peer"`    // this node
+	Machine string       `json:"machine"`        // format of the log's entries
+	Log     codec.LogID  `json:"log"`            // zero: unknown
+	Peer    codec.PeerID `json:"peer"`           // this node
+	Name    string       `json:"name,omitempty"` // of this node
 	RaftID  codec.RaftID `json:"raft_id"`
 	Addrs   []string     `json:"addrs"` // multiaddrs with /p2p, as --join takes them, best first
 	Reach   []OwnAddress `json:"reach"` // the same addresses, and whether others connected there
@@ -107,6 +108,7 @@ type Status struct {
 // MemberStatus describes one member of the group.
 type MemberStatus struct {
 	Peer      codec.PeerID  `json:"peer"`
+	Name      string        `json:"name,omitempty"` // a label that the member has chosen; empty: not known
 	RaftID    codec.RaftID  `json:"raft_id"`
 	Role      codec.Role    `json:"role"`
 	Addrs     []string      `json:"addrs"`

@@ -61,6 +61,7 @@ type SyncCounts struct {
 // SyncPeer describes one peer in a session.
 type SyncPeer struct {
 	Peer         codec.PeerID  `json:"peer"`
+	Name         string        `json:"name,omitempty"` // as in MemberStatus
 	Leader       bool          `json:"leader"`
 	Blocks       uint64        `json:"blocks"`          // blocks that it delivered first
 	Bytes        uint64        `json:"bytes"`           // uncompressed bytes that it sent for Blocks

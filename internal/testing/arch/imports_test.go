@@ -82,7 +82,8 @@ var layers = []layer{
 	{"internal/ops/admission", []string{"codec", "status", "machine", "p2p", "internal/engine/access", "internal/engine/state", "internal/engine/text", "internal/ops/secret"}},
 	{"internal/ops/admission/issuertest", nil},
 	{"internal/ops/addrs", []string{"codec", "status"}},
-	{"internal/ops/alerts", []string{"codec", "status", "p2p", "internal/ops/addrs"}},
+	{"internal/ops/names", []string{"codec", "status", "internal/engine/datadir", "internal/engine/text"}},
+	{"internal/ops/alerts", []string{"codec", "status", "p2p", "internal/ops/addrs", "internal/ops/names"}},
 	{"internal/ops/backups", []string{"codec", "status", "internal/engine/database", "internal/engine/groupdir"}},
 	{"internal/testing/seam", []string{"internal/engine/ledger", "internal/engine/state", "p2p"}},
 	{".", []string{
@@ -90,21 +91,21 @@ var layers = []layer{
 		"internal/engine/ledger", "internal/engine/consensus", "actors/...", "p2p",
 		"internal/ops/alerts", "internal/ops/backups", "internal/ops/tables", "internal/testing/seam",
 		"internal/ops/metrics", "internal/ops/secret", "internal/engine/text", "internal/engine/database",
-		"internal/engine/datadir", "internal/engine/version", "internal/ops/admission",
+		"internal/engine/datadir", "internal/engine/version", "internal/ops/admission", "internal/ops/names",
 	}},
 	{"internal/ops/api/transport", nil},
 	{"client", []string{"internal/engine/value", "internal/ops/api/transport"}}, // nothing of a node
 	{"internal/ops/api/...", []string{
 		"client", "codec", "status", "internal/engine/access", "internal/engine/groupdir", "internal/engine/state", "internal/engine/value",
 		"machine/...", "mesh", "internal/ops/kv", "internal/ops/tables", ".", "internal/engine/memory",
-		"internal/engine/openfiles", "internal/ops/secret", "internal/engine/text", "internal/ops/api/...",
+		"internal/engine/openfiles", "internal/ops/secret", "internal/engine/text", "internal/ops/api/...", "internal/ops/names",
 	}},
 	{"internal/ops/web/webtest", nil},
 	{"internal/ops/web", []string{"docs", "codec", ".", "internal/ops/api"}}, // its tests make pictures; the page is files alone
 	{"internal/ops/support", nil},
 	{"internal/ops/doctor", []string{
 		"codec", "status", "internal/engine/datadir", "internal/engine/groupdir", "internal/engine/openfiles", "internal/engine/socket",
-		"internal/engine/ledger", "internal/ops/addrs", "internal/ops/alerts", "internal/ops/shell", "p2p", ".",
+		"internal/engine/ledger", "internal/ops/addrs", "internal/ops/alerts", "internal/ops/shell", "p2p", ".", "internal/ops/names",
 	}},
 	{"internal/testing/sim", []string{
 		"codec", "internal/engine/access", "internal/engine/state", "internal/engine/consensus", "internal/engine/catchup",
