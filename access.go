@@ -426,7 +426,7 @@ func (g *Group) KeyStatus(ctx context.Context) (out KeyStatus) {
 	})
 	for i, m := range members {
 		k := &out.Members[i]
-		k.Peer, k.Keys = m.Peer, []string{}
+		k.Peer, k.Name, k.Keys = m.Peer, m.Name, []string{}
 		switch {
 		case m.Self:
 			k.Connected, k.Keys = true, out.Keys
@@ -508,7 +508,9 @@ func (g *Group) Access(ctx context.Context) (out Access, err error) {
 			out.Tokens = append(out.Tokens, status.Token{Name: t.Name, Right: t.Right, Until: t.Until, Scope: t.Scope})
 		}
 		for _, r := range g.formerMembers(tx) {
-			out.Removed = append(out.Removed, status.RemovedMember{Peer: r.Peer, Right: r.Grant.Right, Invitation: r.Grant.Invitation, Until: r.Until})
+			out.Removed = append(out.Removed, status.RemovedMember{
+				Peer: r.Peer, Name: g.names.Shown(r.Peer, "", r.Grant.Invitation), Right: r.Grant.Right, Invitation: r.Grant.Invitation, Until: r.Until,
+			})
 		}
 		return nil
 	})

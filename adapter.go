@@ -6,6 +6,7 @@ import (
 
 	"github.com/logmesh/logmesh/actors"
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/ops/names"
 	"github.com/logmesh/logmesh/p2p"
 	"github.com/logmesh/logmesh/status"
 )
@@ -33,7 +34,7 @@ type handler struct {
 }
 
 func (h *handler) Bonded(peer codec.PeerID, log codec.LogID, bootstrap bool) {
-	h.owner.events.add(Event{Type: status.EventPeerBonded, Peer: peer, Text: peer.Short() + " proved the group key"})
+	h.owner.events.add(Event{Type: status.EventPeerBonded, Peer: peer, Text: names.Labels(h.owner.names.Name).Short(peer) + " proved the group key"})
 	h.owner.wakeMonitor()
 	if h.owner.isFounding() && !log.IsZero() {
 		select {
@@ -50,8 +51,12 @@ func (h *handler) Bonded(peer codec.PeerID, log codec.LogID, bootstrap bool) {
 }
 
 func (h *handler) Unbonded(peer codec.PeerID) {
-	h.owner.events.add(Event{Type: status.EventPeerLost, Peer: peer, Text: peer.Short() + " is not connected any more"})
+	h.owner.events.add(Event{Type: status.EventPeerLost, Peer: peer, Text: names.Labels(h.owner.names.Name).Short(peer) + " is not connected any more"})
 	h.Handler.Unbonded(peer)
+	if _, member := h.owner.memberOf(peer); member {
+		h.owner.names.Keep(peer, "")
+	}
+	h.owner.names.Part(peer)
 	h.owner.wakeMonitor()
 }
 
@@ -64,6 +69,23 @@ func (h *handler) Refused(peer codec.PeerID, err error) {
 }
 
 func (h *handler) ServeSync(from codec.PeerID, s p2p.Stream) { h.Handler.ServeSync(from, s) }
+
+// feedHandler notes the names in the requests of the replicas that this node feeds.
+type feedHandler struct {
+	*actors.Handler
+	owner *Group
+}
+
+func (h feedHandler) Followed(ctx context.Context, from codec.PeerID, m *codec.Follow) *codec.Feed {
+	h.owner.keepReplica(from, m.Self.Name)
+	feed := h.Handler.Followed(ctx, from, m)
+	if feed != nil && feed.Status == codec.FeedOK && m.Ask <= codec.AskHeads && m.Self.Places > 0 { // a feeder with a place
+		for _, leaf := range m.Leaves {
+			h.owner.keepReplica(leaf.Peer, leaf.Name)
+		}
+	}
+	return feed
+}
 
 var (
 	_ actors.Network = network{}

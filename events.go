@@ -13,6 +13,7 @@ import (
 	"github.com/logmesh/logmesh/actors/raft"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
+	"github.com/logmesh/logmesh/internal/ops/names"
 	"github.com/logmesh/logmesh/status"
 )
 
@@ -103,15 +104,16 @@ func (g *Group) Events(ctx context.Context, after uint64) iter.Seq[Event] {
 
 // recordEvents turns news of the actors into events. The actors call it, so it returns at once.
 func (g *Group) recordEvents(n any) {
+	who := names.Labels(g.names.Name)
 	switch n := n.(type) {
 	case raft.LeaderIs:
-		g.events.add(leaderEvent(n))
+		g.events.add(leaderEvent(n, who))
 	case raft.MembersAre:
-		for _, e := range memberEvents(n.Before, n.Now) {
+		for _, e := range memberEvents(n.Before, n.Now, who) {
 			g.events.add(e)
 		}
 	case follower.ParentIs:
-		g.events.add(parentEvent(n.Peer))
+		g.events.add(parentEvent(n.Peer, who))
 	case follower.LogEnded:
 		g.succession.OnNews(n)
 	case coordinator.SyncBegan:
@@ -126,39 +128,39 @@ func (g *Group) recordEvents(n any) {
 	case coordinator.PeerDropped:
 		g.events.add(Event{
 			Type: status.EventPeerDropped, Session: n.Session, Peer: n.Peer,
-			Text: fmt.Sprintf("%s is out of the catch-up: %v", n.Peer.Short(), n.Err),
+			Text: fmt.Sprintf("%s is out of the catch-up: %v", who.Short(n.Peer), n.Err),
 		})
 	}
 	g.wakeMonitor()
 }
 
-func leaderEvent(n raft.LeaderIs) Event {
+func leaderEvent(n raft.LeaderIs, who names.Labels) Event {
 	e := Event{Type: status.EventLeader, Peer: n.Peer, Term: n.Term, Text: "no leader is known"}
 	if n.Peer != "" {
-		e.Text = fmt.Sprintf("%s leads in term %d", n.Peer.Short(), n.Term)
+		e.Text = fmt.Sprintf("%s leads in term %d", who.Short(n.Peer), n.Term)
 	}
 	return e
 }
 
-func parentEvent(parent PeerID) Event {
+func parentEvent(parent PeerID, who names.Labels) Event {
 	if parent == "" {
 		return Event{Type: status.EventParent, Text: "this replica follows nobody"}
 	}
-	return Event{Type: status.EventParent, Peer: parent, Text: "this replica follows " + parent.Short()}
+	return Event{Type: status.EventParent, Peer: parent, Text: "this replica follows " + who.Short(parent)}
 }
 
 // memberEvents are the differences of two configurations. The first that is known
 // makes none.
-func memberEvents(before, now codec.Configuration) (out []Event) {
+func memberEvents(before, now codec.Configuration, who names.Labels) (out []Event) {
 	if before.Index == 0 {
 		return nil
 	}
 	add := func(t status.EventType, m codec.Member, format string, args ...any) {
-		out = append(out, Event{Type: t, Peer: m.Peer, Index: now.Index, Text: m.Peer.Short() + fmt.Sprintf(format, args...)})
+		out = append(out, Event{Type: t, Peer: m.Peer, Index: now.Index, Text: who.Short(m.Peer) + fmt.Sprintf(format, args...)})
 	}
 	for _, m := range before.Members {
 		if _, still := now.Member(m.RaftID); !still {
-			add(status.EventMemberRemoved, m, " (%s) belongs to the group no more", m.Role)
+			add(status.EventMemberRemoved, m, " belongs to the group no more; it was %s", m.Role)
 		}
 	}
 	for _, m := range now.Members {
@@ -245,6 +247,7 @@ func (g *Group) recordChanges(before Phase) Status {
 		g.events.add(e)
 	}
 	g.problems.Store(&next)
+	g.nameKeeper.See(&s)
 	if s.Phase == PhaseOnline && before != PhaseOnline && g.dir() != "" {
 		if err := groupdir.DropFormer(g.dir()); err != nil {
 			g.node.log.Warn("the directory of a former membership is not deleted", "subsystem", "group", "group", g.cfg.Name, "err", err)

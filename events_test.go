@@ -53,12 +53,13 @@ func TestMemberEvents(t *testing.T) {
 	a := codec.Member{RaftID: 1, Peer: "a", Role: codec.RoleVoter}
 	b := codec.Member{RaftID: 2, Peer: "b", Role: codec.RoleStandby}
 	c := codec.Member{RaftID: 3, Peer: "c", Role: codec.RoleObserver}
-	require.Empty(t, memberEvents(codec.Configuration{}, of(5, a, b)))
+	who := func(p PeerID) string { return map[PeerID]string{"a": "till-7"}[p] }
+	require.Empty(t, memberEvents(codec.Configuration{}, of(5, a, b), who))
 	voter := b
 	voter.Role = codec.RoleVoter
-	events := memberEvents(of(5, a, b), of(9, voter, c))
+	events := memberEvents(of(5, a, b), of(9, voter, c), who)
 	require.Equal(t, []Event{
-		{Type: status.EventMemberRemoved, Peer: "a", Index: 9, Text: "a (voter) belongs to the group no more"},
+		{Type: status.EventMemberRemoved, Peer: "a", Index: 9, Text: "a (till-7) belongs to the group no more; it was voter"},
 		{Type: status.EventRole, Peer: "b", Index: 9, Text: "b is voter now, standby before"},
 		{Type: status.EventMemberJoined, Peer: "c", Index: 9, Text: "c joined as observer"},
 	}, events)

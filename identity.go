@@ -13,13 +13,17 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/engine/access"
 	"github.com/logmesh/logmesh/internal/engine/datadir"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/ops/admission"
+	"github.com/logmesh/logmesh/internal/ops/names"
 	"github.com/logmesh/logmesh/internal/ops/secret"
+	"github.com/logmesh/logmesh/machine"
 	"github.com/logmesh/logmesh/p2p"
 )
 
@@ -256,4 +260,62 @@ func (g *Group) keepPermit() {
 		s.Addrs, s.Members = nil, slices.DeleteFunc(slices.Clone(s.Members), func(m MemberStatus) bool { return m.Role == RoleObserver })
 		return g.hasJoined() && (!g.node.cfg.Replica || Online(s)), TicketTo(s).Peers
 	})
+}
+
+// openNames returns the names that the node knows in a group. Their file is beside the keyFile, for the same reason.
+func (n *Node) openNames(group string) *names.Book {
+	if n.cfg.Data == "" {
+		return names.Open("", n.id)
+	}
+	return names.Open(strings.TrimSuffix(n.keyFilePath(group), ".keys")+".names", n.id)
+}
+
+// ownName returns the name of this node in the group: see Config.Name.
+func (g *Group) ownName() string {
+	var invitation string
+	switch m, member := g.memberOf(g.node.id); {
+	case g.node.showsCredential(g.cfg): // all pods of a rule share its invitation
+	case member: // a server may hold a ticket by which it did not come
+		invitation = m.Grant.Invitation
+	default:
+		invitation = g.names.Invited(cmp.Or(g.invitation(), &codec.Present{}).Invitation)
+	}
+	return names.First(g.node.cfg.Name, invitation, names.Host())
+}
+
+// keepMembers makes the book keep the names of the members, also of those that have joined a moment ago.
+func (g *Group) keepMembers() {
+	_, config := g.member.Ledger.RaftApplied()
+	for _, m := range config.Members {
+		g.names.Keep(m.Peer, "")
+	}
+}
+
+// keepReplica remembers the name of an admitted replica for the time of its absence. A feeder cannot rename a member by its report.
+func (g *Group) keepReplica(peer PeerID, name string) {
+	if name == "" || !g.actors.Restricted() || g.names.Has(peer, name) {
+		return
+	}
+	if _, member := g.memberOf(peer); !member {
+		if grant := g.actors.GrantOf(peer); grant.Right != 0 && !grant.Ephemeral {
+			g.names.Keep(peer, name)
+		}
+	}
+}
+
+// namedNodes returns the nodes besides the members that lists show: replicas with a row, and members that may return.
+func (g *Group) namedNodes() (peers []PeerID, err error) {
+	err = g.ViewLocal(context.Background(), func(v machine.View) error {
+		tx := machine.StateTx(v)
+		for peer, r := range access.Replicas(tx) {
+			if r.Lasts(tx) {
+				peers = append(peers, peer)
+			}
+		}
+		for _, r := range g.formerMembers(tx) {
+			peers = append(peers, r.Peer)
+		}
+		return nil
+	})
+	return peers, err
 }

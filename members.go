@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"github.com/logmesh/logmesh/actors"
@@ -13,6 +12,7 @@ import (
 	"github.com/logmesh/logmesh/internal/engine/access"
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/state"
+	"github.com/logmesh/logmesh/internal/ops/names"
 	"github.com/logmesh/logmesh/internal/ops/tables"
 	"github.com/logmesh/logmesh/machine"
 	"github.com/logmesh/logmesh/p2p"
@@ -34,19 +34,17 @@ func (g *Group) Members() Membership {
 	return Membership{Index: s.ConfigIndex, Target: s.Target, Leader: s.Leader, Members: s.Members}
 }
 
-// Find is the member that name means: a peer id, the beginning or the end of one,
-// or a raft id. If there is no such member, or more than one, the error is an
-// *UnknownMemberError.
+// Find is the member that name means: a peer id, the beginning or the end of one, a raft id, or the member's Name. Six or more
+// characters of a peer id never mean a Name. If there is no such member, or more than one, the error is an *UnknownMemberError.
 func (m Membership) Find(name string) (MemberStatus, error) {
-	var found []MemberStatus
 	for _, member := range m.Members {
-		peer := string(member.Peer)
-		if peer == name || member.RaftID.String() == name {
+		if string(member.Peer) == name || member.RaftID.String() == name {
 			return member, nil
 		}
-		if name != "" && (strings.HasPrefix(peer, name) || strings.HasSuffix(peer, name)) {
-			found = append(found, member)
-		}
+	}
+	var found []MemberStatus
+	if name != "" {
+		found = names.Match(m.Members, name, func(m MemberStatus) (PeerID, string) { return m.Peer, m.Name })
 	}
 	if len(found) == 1 {
 		return found[0], nil

@@ -16,6 +16,7 @@ import (
 	"github.com/logmesh/logmesh/internal/engine/groupdir"
 	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/internal/engine/version"
+	"github.com/logmesh/logmesh/internal/ops/names"
 	"github.com/logmesh/logmesh/machine"
 	"github.com/logmesh/logmesh/status"
 )
@@ -44,8 +45,43 @@ func (g *Group) Replicas(ctx context.Context) (Replicas, error) {
 		}
 	}
 	out := mergeReplicas(connected, admitted)
-	out.Committed, out.Silent = g.Status().Committed, silent
+	s := g.Status()
+	out.Committed, out.Silent = s.Committed, silent
+	g.nameReplicas(ctx, &s, out.List)
 	return out, nil
+}
+
+// namesWait limits how long a list of replicas waits for the names of the absent ones.
+const namesWait = 3 * time.Second
+
+// nameReplicas completes the names in a list of replicas. It asks the servers for those of absent replicas, which this node may never have met.
+func (g *Group) nameReplicas(ctx context.Context, s *Status, list []ReplicaStatus) {
+	var absent, servers []PeerID
+	for _, r := range list {
+		if r.Parent == "" {
+			absent = append(absent, r.Peer)
+		} else {
+			g.keepReplica(r.Peer, r.Name)
+		}
+	}
+	for _, m := range s.Members {
+		if m.Connected && !m.Self && m.Role != RoleObserver {
+			servers = append(servers, m.Peer)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, namesWait)
+	defer cancel()
+	names.Gather(ctx, g.names, g.net, servers, absent)
+	feeders := map[PeerID]string{}
+	for i := range list {
+		r := &list[i]
+		if r.Name = g.names.Shown(r.Peer, r.Name, r.Invitation); r.Feed > 0 {
+			feeders[r.Peer] = r.Name
+		}
+	}
+	for i := range list {
+		list[i].ParentName = cmp.Or(g.names.Name(list[i].Parent), feeders[list[i].Parent])
+	}
 }
 
 // replicaRows lists the replicas whose rights last: those of the present log, or those of former logs.
@@ -80,6 +116,7 @@ func mergeReplicas(connected []codec.Replica, admitted []ReplicaStatus) Replicas
 			continue
 		}
 		s.Parent, s.Applied, s.Lag, s.Stale, s.Version, s.Feed, s.Keys = r.Parent, r.Applied, lag, r.Stale, r.Program, int(r.Places), nil
+		s.Name = r.Name
 		for name := range slices.Chunk(r.Keys, codec.KeyNameBytes) {
 			s.Keys = append(s.Keys, hex.EncodeToString(name))
 		}
@@ -181,6 +218,7 @@ func (g *Group) FormerReplicas(ctx context.Context) (list []ReplicaStatus, err e
 		list = g.replicaRows(machine.StateTx(v), true)
 		return nil
 	})
+	g.nameReplicas(ctx, new(g.Status()), list)
 	return list, err
 }
 
@@ -264,7 +302,7 @@ func (g *Group) replicaOptions(dir string) *follower.Options {
 		return nil
 	}
 	program := codec.Printable(version.String())
-	o := &follower.Options{MaxLag: g.cfg.MaxLag, Program: program[:min(len(program), codec.MaxProgram)], SetLoaded: func() error { return nil }}
+	o := &follower.Options{Name: g.names.Own(), MaxLag: g.cfg.MaxLag, Program: program[:min(len(program), codec.MaxProgram)], SetLoaded: func() error { return nil }}
 	if dir != "" {
 		_, o.Loaded = groupdir.IsReplica(dir)
 		o.SetLoaded = func() error { return groupdir.SetReplica(dir, true) }

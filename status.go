@@ -57,6 +57,7 @@ func (g *Group) statusAndProblems() (Status, alerts.Seen) {
 	s.Network, s.Group, s.Machine = g.node.cfg.Network, g.cfg.Name, g.machines.String()
 	s.Reach, s.Unreachable = g.node.net.OwnAddrs(), g.unreachable()
 	s.DHT = g.net.DHT()
+	g.names.Fill(&s)
 	s.Addrs = p2p.PeerAddrs(s.Reach, g.node.id)
 	if err := g.Err(); err != nil {
 		s.Error = err.Error()
@@ -156,7 +157,11 @@ func (g *Group) Syncs(cells int) []SyncStatus {
 	if cells > 0 {
 		cells = min(max(cells, status.MinCells), status.MaxCells)
 	}
-	return g.actors.Syncs(cells)
+	syncs := slices.Clone(g.actors.Syncs(cells))
+	for i := range syncs {
+		syncs[i] = g.names.Named(syncs[i])
+	}
+	return syncs
 }
 
 // Peers returns the connected peers, sorted by id, without the replicas that this node feeds.
@@ -164,7 +169,7 @@ func (g *Group) Peers() []PeerStatus {
 	s, peers := g.actors.Status(), g.node.net.Peers()
 	for i := range peers {
 		p := &peers[i]
-		p.Bonded, p.Role = slices.Contains(s.Bonds, p.Peer), "none"
+		p.Bonded, p.Role, p.Name = slices.Contains(s.Bonds, p.Peer), "none", g.names.Name(p.Peer)
 		if s.Replica != nil && s.Replica.Parent == p.Peer { // a parent that is no member is a feeder
 			p.Role = status.RoleReplica
 		}

@@ -36,6 +36,7 @@ type (
 // Options are the settings of a replica.
 type Options struct {
 	MaxLag  time.Duration
+	Name    string
 	Program string // its version
 	Loaded  bool   // it was current once
 	// SetLoaded stores that for the next start. The actor waits for it.

@@ -143,7 +143,7 @@ func (f *follower) renew() {
 
 // self returns this replica's report.
 func (f *follower) self() codec.Replica {
-	r := codec.Replica{Applied: f.applied.Index, Stale: true, Program: f.cfg.Program, Places: uint32(f.cfg.Places)} //nolint:gosec // it is at most codec.MaxPlaces
+	r := codec.Replica{Applied: f.applied.Index, Stale: true, Program: f.cfg.Program, Name: f.cfg.Name, Places: uint32(f.cfg.Places)} //nolint:gosec // it is at most codec.MaxPlaces
 	if v, ok := f.cfg.Replay.View(); ok {
 		r.Applied = v.Applied
 	}

@@ -48,11 +48,15 @@ groups:
           summary: "{{ $labels.instance }} has damaged files"
           runbook: docs/alerts.md#disk-damaged
       - alert: LogmeshMemberDown
-        expr: logmesh_group_member_connected == 0 and on (job, group, instance) logmesh_consensus_leads == 1
+        # Members that may only read do not count. The second part is for older nodes, which lack the names.
+        expr: >-
+          ((logmesh_group_member_connected == 0) * on (job, group, instance, peer) group_left (name) logmesh_group_member_info{right!="read"}
+          or (logmesh_group_member_connected == 0 unless on (job, group, instance, peer) logmesh_group_member_info))
+          and on (job, group, instance) logmesh_consensus_leads == 1
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.peer }} of group {{ $labels.group }} is not connected with the leader"
+          summary: "{{ $labels.peer }}{{ with $labels.name }} ({{ . }}){{ end }} of group {{ $labels.group }} is not connected with the leader"
           runbook: docs/alerts.md#member-down
       - alert: LogmeshDiskLow
         expr: logmesh_ledger_free_bytes < 5e9

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/logmesh/logmesh/internal/ops/names"
 	"github.com/logmesh/logmesh/p2p"
 	"github.com/logmesh/logmesh/status"
 )
@@ -34,9 +35,10 @@ type problemState struct {
 // Look returns the problems of now, and the alerts among them, the most important first.
 // A problem that is in before lasts since then.
 func Look(before Seen, s *status.Status, syncs []status.SyncStatus, refusals []p2p.Refusal, now time.Time) (Seen, []status.Alert) {
+	who := names.In(s)
 	problems := slices.Concat(
-		ownProblems(s, now), memberProblems(s, refusals, now), stateProblems(s.Compared), backupProblems(s.Backups), clockProblems(s),
-		syncProblems(cmp.Or(s.Sync, s.LastSync), now), wrongBlockProblems(syncs, now), refusalProblems(refusals, now),
+		ownProblems(s, now), memberProblems(s, refusals, now), stateProblems(s.Compared, who), backupProblems(s.Backups), clockProblems(s),
+		syncProblems(cmp.Or(s.Sync, s.LastSync), now), wrongBlockProblems(syncs, who, now), refusalProblems(refusals, who, now),
 		replicaProblems(s), feedProblems(s),
 	)
 	if s.Replica != nil {

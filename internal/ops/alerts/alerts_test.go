@@ -1,6 +1,7 @@
 package alerts
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"regexp"
@@ -68,7 +69,7 @@ func TestEveryAlert(t *testing.T) {
 	all := slices.Concat(ownProblems(s, now), memberProblems(s, nil, now), ownProblems(&status.Status{NoQuorum: &status.NoQuorum{Since: now}}, now))
 	all = append(all, syncProblems(&status.SyncStatus{Dispute: "two logs", Moved: now.Add(-stalledAfter), Needed: 5, Waiting: "peers"}, now)...)
 	liar := status.SyncStatus{Finished: true, Started: now.Add(-time.Minute), Peers: []status.SyncPeer{{Peer: "liar", Error: "block 7 does not prove"}}}
-	all = append(all, wrongBlockProblems([]status.SyncStatus{liar, liar}, now)...)
+	all = append(all, wrongBlockProblems([]status.SyncStatus{liar, liar}, nameless, now)...)
 	all = append(all, refusalProblems([]p2p.Refusal{
 		{Peer: "a", At: now, Err: &p2p.RefusedError{Field: "machine"}},
 		{Peer: "b", At: now, Err: &p2p.RefusedError{Field: "version"}},
@@ -76,7 +77,7 @@ func TestEveryAlert(t *testing.T) {
 		{Peer: "d", At: now.Add(-time.Hour), Err: &p2p.RefusedError{Field: "log", OursEnded: 12}},
 		{Peer: "e", At: now, Known: true, Err: p2p.ErrWrongKey},
 		{Peer: "f", At: now, Err: &p2p.DuplicateError{}},
-	}, now)...)
+	}, nameless, now)...)
 	all = append(all, backupProblems(&status.Backups{Every: time.Hour, Last: "file", Age: 2 * time.Hour})...)
 	all = append(all, backupProblems(&status.Backups{Every: time.Hour, Last: "file", Age: 119 * time.Minute, Error: "once"})...)
 	all = append(all, clockProblems(&status.Status{Phase: status.PhaseOnline, Leader: "me", ClockGap: 48 * time.Hour, ClockAhead: -48 * time.Hour})...)
@@ -90,6 +91,30 @@ func TestEveryAlert(t *testing.T) {
 		ids = append(ids, a.id)
 	}
 	require.ElementsMatch(t, status.Alerts(), ids)
+}
+
+func nameless(codec.PeerID) string { return "" }
+
+// Each alert about a member has its name. A reader may be absent, but it must not run with a wrong key.
+func TestAlertsHaveNames(t *testing.T) {
+	now := time.Now()
+	s := &status.Status{
+		NoQuorum: &status.NoQuorum{Since: now, Missing: []codec.PeerID{"voter1"}}, Feed: &status.Feed{Older: []codec.PeerID{"voter1"}},
+		Compared: &status.Comparison{Differences: []status.Difference{{Peer: "voter1"}}},
+		Members: []status.MemberStatus{
+			{Peer: "voter1", Name: "till-1", Right: codec.RightOperate},
+			{Peer: "absent", Name: "laptop", Right: codec.RightRead},
+			{Peer: "refuse", Name: "till-2", Right: codec.RightRead},
+		},
+	}
+	syncs := []status.SyncStatus{{Peers: []status.SyncPeer{{Peer: "voter1", Error: "wrong"}}}}
+	refusals := []p2p.Refusal{{Peer: "refuse", At: now, Known: true, Err: fmt.Errorf("peer refuse: %w", p2p.ErrWrongKey)}}
+	seen, _ := Look(nil, s, syncs, refusals, now)
+	_, alerts := Look(seen, s, syncs, refusals, now.Add(time.Minute))
+	require.Len(t, alerts, 7)
+	for _, a := range alerts {
+		require.Regexp(t, `voter1 \(till-1\)|refuse \(till-2\)`, a.Text)
+	}
 }
 
 // The screen of a node has room for the first alerts only. So what may cost data precedes
@@ -152,12 +177,12 @@ func TestAdviceOnTheRelay(t *testing.T) {
 func TestNoAlert(t *testing.T) {
 	now := time.Now()
 	old := status.SyncStatus{Finished: true, Started: now.Add(-time.Hour), Peers: []status.SyncPeer{{Error: "wrong"}}}
-	require.Empty(t, wrongBlockProblems([]status.SyncStatus{old}, now))
+	require.Empty(t, wrongBlockProblems([]status.SyncStatus{old}, nameless, now))
 	require.Empty(t, refusalProblems([]p2p.Refusal{
 		{At: now, Err: p2p.ErrWrongKey},
 		{At: now, Err: &p2p.RefusedError{Field: "log", TheirsEnded: 5}},
 		{At: now.Add(-time.Hour), Err: &p2p.RefusedError{Field: "machine"}},
-	}, now))
+	}, nameless, now))
 	require.Empty(t, syncProblems(&status.SyncStatus{Finished: true, Moved: now.Add(-time.Hour), Needed: 5}, now))
 	require.Empty(t, ownProblems(&status.Status{SlowAt: now.Add(-time.Hour)}, now))
 }

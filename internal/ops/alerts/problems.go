@@ -11,6 +11,7 @@ import (
 
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/ops/addrs"
+	"github.com/logmesh/logmesh/internal/ops/names"
 	"github.com/logmesh/logmesh/p2p"
 	"github.com/logmesh/logmesh/status"
 )
@@ -57,7 +58,7 @@ func ownProblems(s *status.Status, now time.Time) (out []problem) {
 	}
 	switch {
 	case s.NoQuorum != nil:
-		out = append(out, problem{id: status.AlertNoQuorum, text: s.NoQuorum.String() + "; " + regainQuorum(s), since: s.NoQuorum.Since})
+		out = append(out, problem{id: status.AlertNoQuorum, text: noQuorum(s) + "; " + regainQuorum(s), since: s.NoQuorum.Since})
 	case s.Open && s.Role != "none" && s.Leader == "":
 		out = append(out, problem{
 			id: status.AlertNoLeader, hold: noLeaderHold,
@@ -67,6 +68,16 @@ func ownProblems(s *status.Status, now time.Time) (out []problem) {
 	return out
 }
 
+// noQuorum returns the text of s.NoQuorum with the names of the missing voters.
+func noQuorum(s *status.Status) string {
+	missing := s.NoQuorum.Missing
+	return strings.Replace(s.NoQuorum.String(), "missing: "+codec.ShortPeers(missing), "missing: "+names.In(s).List(missing), 1)
+}
+
+// MayBeAway reports whether the absence of a member is no problem. A member that may only read is a device or a laptop, which
+// people switch off. The group does not depend on it.
+func MayBeAway(m status.MemberStatus) bool { return m.Right == codec.RightRead }
+
 // memberProblems returns the problems of other members.
 func memberProblems(s *status.Status, refusals []p2p.Refusal, now time.Time) (out []problem) {
 	var own codec.BlockDigest
@@ -74,14 +85,14 @@ func memberProblems(s *status.Status, refusals []p2p.Refusal, now time.Time) (ou
 		own = s.Members[i].Digest
 	}
 	for _, m := range s.Members {
-		if !m.Connected && !m.Distant {
+		if !m.Connected && !m.Distant && (!MayBeAway(m) || refusalOf(m.Peer, refusals, now) != nil) {
 			out = append(out, problem{id: status.AlertMemberDown, about: string(m.Peer), hold: memberDownHold, text: memberDown(s, m, refusals, now)})
 		}
 		if d := m.Digest; !d.Digest.IsZero() && !own.Digest.IsZero() && d.Block == own.Block && d.Digest != own.Digest {
 			out = append(out, problem{
 				id: status.AlertStateDiffers, about: string(m.Peer),
 				text: fmt.Sprintf("%s has another state at the end of block %d: the machine is not deterministic, or a disk lies; "+
-					"compare both with a third member's status before you replace the one that stands alone", m.Peer, d.Block),
+					"compare both with a third member's status before you replace the one that stands alone", names.Beside(string(m.Peer), m.Name), d.Block),
 			})
 		}
 	}
@@ -89,7 +100,7 @@ func memberProblems(s *status.Status, refusals []p2p.Refusal, now time.Time) (ou
 }
 
 // stateProblems returns the members whose rows differed at the last comparison.
-func stateProblems(c *status.Comparison) (out []problem) {
+func stateProblems(c *status.Comparison, who names.Labels) (out []problem) {
 	if c == nil {
 		return nil
 	}
@@ -102,7 +113,7 @@ func stateProblems(c *status.Comparison) (out []problem) {
 		text = tied
 	}
 	for _, d := range c.Differences {
-		out = append(out, problem{id: status.AlertStateDiffers, about: string(d.Peer), since: c.Time, text: fmt.Sprintf(text, d.Peer, c.Index, d.Table, d.Key)})
+		out = append(out, problem{id: status.AlertStateDiffers, about: string(d.Peer), since: c.Time, text: fmt.Sprintf(text, who.Full(d.Peer), c.Index, d.Table, d.Key)})
 	}
 	return out
 }
@@ -141,17 +152,25 @@ func clockProblems(s *status.Status) (out []problem) {
 
 // memberDown returns the reason why a member is not connected, and a remedy that works now.
 func memberDown(s *status.Status, m status.MemberStatus, refusals []p2p.Refusal, now time.Time) string {
-	name := fmt.Sprintf("%s %s", m.Role, m.Peer.Short())
-	for _, r := range refusals {
-		if r.Peer == m.Peer && now.Sub(r.At) <= refusalShown {
-			return fmt.Sprintf("%s runs, but does not take part in the group with this node: %v", name, r.Err)
-		}
+	name := fmt.Sprintf("%s %s", m.Role, names.Beside(m.Peer.Short(), m.Name))
+	if err := refusalOf(m.Peer, refusals, now); err != nil {
+		return fmt.Sprintf("%s runs, but does not take part in the group with this node: %v", name, err)
 	}
 	text := name + " is not connected"
 	if i := slices.IndexFunc(s.Unreachable, func(u status.UnreachablePeer) bool { return u.Peer == m.Peer }); i >= 0 {
 		text += " (" + s.Unreachable[i].Reason + ")"
 	}
 	return text + ": " + Reconnect(s, m)
+}
+
+// refusalOf returns why a peer has lately made no bond with this node although it runs, or nil.
+func refusalOf(peer codec.PeerID, refusals []p2p.Refusal, now time.Time) error {
+	for _, r := range refusals {
+		if r.Peer == peer && now.Sub(r.At) <= refusalShown {
+			return r.Err
+		}
+	}
+	return nil
 }
 
 // Reconnect returns the remedy for a member that is not connected.
@@ -162,7 +181,7 @@ func Reconnect(s *status.Status, m status.MemberStatus) string {
 	case s.Peer != "" && slices.Contains(relays, s.Peer):
 		text = "it is behind a router, and reaches the group through this node: see whether it is online, and whether this node's port is open"
 	case len(relays) > 0:
-		text = "it is behind a router, and may well run: see whether it is online, and whether both nodes reach its relay " + codec.ShortPeers(relays)
+		text = "it is behind a router, and may well run: see whether it is online, and whether both nodes reach its relay " + names.In(s).List(relays)
 	case addrs.Hidden(m, s.Members):
 		text = "it may run behind a router: see whether it is online, and whether both nodes reach a relay (docs/nat.md)"
 	}
@@ -200,7 +219,7 @@ func syncProblems(s *status.SyncStatus, now time.Time) (out []problem) {
 }
 
 // wrongBlockProblems returns the peers that sent a wrong block in a session that runs or ended lately.
-func wrongBlockProblems(syncs []status.SyncStatus, now time.Time) (out []problem) {
+func wrongBlockProblems(syncs []status.SyncStatus, who names.Labels, now time.Time) (out []problem) {
 	seen := map[codec.PeerID]bool{}
 	for _, s := range syncs {
 		if s.Finished && now.Sub(s.Started.Add(s.Elapsed)) > lieShown {
@@ -211,7 +230,7 @@ func wrongBlockProblems(syncs []status.SyncStatus, now time.Time) (out []problem
 				seen[p.Peer] = true
 				out = append(out, problem{
 					id: status.AlertPeerLied, about: string(p.Peer),
-					text: fmt.Sprintf("%s gave what the voters do not agree on (%v), and is out of the catch-up: look at its disk with `logmesh log verify`", p.Peer, p.Error),
+					text: fmt.Sprintf("%s gave what the voters do not agree on (%v), and is out of the catch-up: look at its disk with `logmesh log verify`", who.Full(p.Peer), p.Error),
 				})
 			}
 		}
@@ -220,27 +239,29 @@ func wrongBlockProblems(syncs []status.SyncStatus, now time.Time) (out []problem
 }
 
 // refusalProblems returns the peers with which no bond is possible.
-func refusalProblems(all []p2p.Refusal, now time.Time) (out []problem) {
+func refusalProblems(all []p2p.Refusal, who names.Labels, now time.Time) (out []problem) {
 	ended := map[string][]string{} // the peers that say that our log ended, by where
 	for _, r := range all {
 		var refused *p2p.RefusedError
 		var duplicate *p2p.DuplicateError
+		text := strings.Replace(r.Err.Error(), string(r.Peer), who.Full(r.Peer), 1)
 		switch late := now.Sub(r.At) > refusalShown; {
 		case errors.As(r.Err, &duplicate):
-			a := problem{id: status.AlertDuplicate, about: string(duplicate.Peer), text: duplicate.Error()}
+			a := problem{id: status.AlertDuplicate, about: string(duplicate.Peer)}
+			a.text = strings.Replace(duplicate.Error(), string(duplicate.Peer), who.Full(duplicate.Peer), 1)
 			if now.Sub(r.At) <= duplicateShown && !slices.ContainsFunc(out, func(o problem) bool { return o.id == a.id && o.about == a.about }) {
 				out = append(out, a) // once, however many members refuse this process
 			}
 		case errors.As(r.Err, &refused) && refused.OursEnded != 0:
 			where := fmt.Sprintf("at index %d, without this node", refused.OursEnded)
-			ended[where] = append(ended[where], r.Peer.Short())
+			ended[where] = append(ended[where], who.Short(r.Peer))
 		case late, refused != nil && refused.TheirsEnded != 0: // the peer has this problem, and shows it in its own status
 		case refused != nil:
-			out = append(out, mismatchProblem(r, refused))
+			out = append(out, mismatchProblem(r.Peer, text, refused))
 		case r.Known && errors.Is(r.Err, p2p.ErrWrongKey):
 			out = append(out, problem{
 				id: status.AlertKeyDiffers, about: string(r.Peer),
-				text: fmt.Sprintf("%v: compare the key files of both nodes", r.Err),
+				text: text + ": compare the key files of both nodes",
 			})
 		}
 	}
@@ -254,8 +275,8 @@ func refusalProblems(all []p2p.Refusal, now time.Time) (out []problem) {
 	return out
 }
 
-func mismatchProblem(r p2p.Refusal, e *p2p.RefusedError) problem {
-	a := problem{about: string(r.Peer)}
+func mismatchProblem(peer codec.PeerID, text string, e *p2p.RefusedError) problem {
+	a := problem{about: string(peer)}
 	switch e.Field {
 	case "machine":
 		a.id, a.text = status.AlertMachineDiffers, "run the same program on both"
@@ -265,6 +286,6 @@ func mismatchProblem(r p2p.Refusal, e *p2p.RefusedError) problem {
 		a.id, a.text = status.AlertLogDiffers, "two groups were founded or restored under one name; "+
 			"keep both directories, and compare the log ids of all members before you change anything"
 	}
-	a.text = fmt.Sprintf("%v: %s", r.Err, a.text)
+	a.text = text + ": " + a.text
 	return a
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/ops/names"
 	"github.com/logmesh/logmesh/status"
 )
 
@@ -40,11 +40,11 @@ func replicaProblems(s *status.Status) []problem {
 	}
 	why := "it has no parent"
 	if r.Parent != "" {
-		why = "its parent " + r.Parent.Short() + " has nothing newer"
+		why = "its parent " + names.In(s).Short(r.Parent) + " has nothing newer"
 	}
 	p.text += " (" + cmp.Or(s.Detail, why) + "): see whether it reaches the servers, and whether they have a leader"
 	if len(r.Excluded) > 0 {
-		p.text += "; excluded for wrong or withheld data: " + codec.ShortPeers(r.Excluded)
+		p.text += "; excluded for wrong or withheld data: " + names.In(s).List(r.Excluded)
 	}
 	return []problem{p}
 }
@@ -57,7 +57,7 @@ func feedProblems(s *status.Status) (out []problem) {
 	}
 	if len(f.Older) > 0 {
 		out = append(out, problem{id: status.AlertReplicasUnsigned, text: fmt.Sprintf(
-			"replicas get nothing new while the programs of these servers know no replicas: %s; upgrade them", codec.ShortPeers(f.Older))})
+			"replicas get nothing new while the programs of these servers know no replicas: %s; upgrade them", names.In(s).List(f.Older))})
 	}
 	if f.Full {
 		out = append(out, problem{id: status.AlertReplicasFull, text: fmt.Sprintf(

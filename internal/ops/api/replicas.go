@@ -4,12 +4,11 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
+	"github.com/logmesh/logmesh/internal/ops/names"
 )
 
 // Fleet lists and changes the replicas of a group. It is implemented by *logmesh.Group.
@@ -43,11 +42,9 @@ type Readmitted struct {
 	Count int `json:"count"`
 }
 
-// Named returns the replicas whose peer ids begin or end with name. It changes list.
-func Named(list []logmesh.ReplicaStatus, name string) []logmesh.ReplicaStatus {
-	return slices.DeleteFunc(list, func(r logmesh.ReplicaStatus) bool {
-		return !strings.HasPrefix(string(r.Peer), name) && !strings.HasSuffix(string(r.Peer), name)
-	})
+// Named returns the replicas that a name, or the beginning or end of a peer id, means. An empty text means all.
+func Named(list []logmesh.ReplicaStatus, text string) []logmesh.ReplicaStatus {
+	return names.Match(list, text, func(r logmesh.ReplicaStatus) (codec.PeerID, string) { return r.Peer, r.Name })
 }
 
 // replicas answers with the counts of all replicas, and the beginning of their list.
@@ -88,7 +85,7 @@ func (s *Server) readmit(r *http.Request, body []byte) (any, error) {
 	return Readmitted{count}, err
 }
 
-// Replicas returns the counts of all replicas, and at most limit of those whose peer ids begin or end with name, which may be empty.
+// Replicas returns the counts of all replicas, and at most limit of those that Named returns for name.
 func (c *Client) Replicas(ctx context.Context, name string, limit int) (logmesh.Replicas, error) {
 	query := url.Values{"limit": {strconv.Itoa(limit)}}
 	if name != "" {

@@ -91,23 +91,18 @@ leader refuses that if too few running voters would be left. A replica may write
 		Example: "  logmesh access set L4Nhfn --right write\n  logmesh access set L4Nhfn --right read --for 7d",
 		Args:    exactArgs("PEER"), ValidArgsFunction: a.completeFromNode(memberCompletions),
 	}, func(ctx context.Context, c *api.Client, args []string) error {
-		all, err := c.Members(ctx)
+		n, err := findNode(ctx, c, args[0])
 		if err != nil {
 			return err
 		}
-		m, err := find(all, args[0])
-		if q.Peer = m.Peer; err != nil {
-			if q.Peer, err = findReplica(ctx, c, args[0], err); err != nil {
-				return err
-			}
-		}
+		q.Peer = n.Peer
 		if q.Right == 0 {
 			return usagef("--right is missing: read, write or operate")
 		}
 		if _, err := c.ChangeAccess(ctx, "set", q); err != nil {
 			return err
 		}
-		a.say("%s may %v", q.Peer, q.Right)
+		a.say("%s may %v", label(n.MemberStatus), q.Right)
 		return nil
 	})
 	rightFlag(cmd, &q.Right, "what the member may do: read, write or operate")

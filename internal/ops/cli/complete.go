@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -62,11 +63,17 @@ func (a *app) completeFromNode(list func(ctx context.Context, c *api.Client, pre
 	}
 }
 
-// memberCompletions lists the group's members with their roles.
+// plainName matches the names that mean nothing to a shell. Some shells expand their completions.
+var plainName = regexp.MustCompile(`^\w[\w.-]*$`)
+
+// memberCompletions lists the ids and the unique names of the group's members, with their roles.
 func memberCompletions(ctx context.Context, c *api.Client, _ string) (found []string, err error) {
 	m, err := c.Members(ctx)
 	for _, member := range m.Members {
 		found = append(found, cobra.CompletionWithDesc(string(member.Peer), fmt.Sprint(member.Role)))
+		if _, err := m.Find(member.Name); err == nil && plainName.MatchString(member.Name) {
+			found = append(found, cobra.CompletionWithDesc(member.Name, fmt.Sprint(member.Role, " ", member.Peer.Short())))
+		}
 	}
 	return found, err
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/cli/show"
 	"github.com/logmesh/logmesh/internal/ops/cli/watch"
+	"github.com/logmesh/logmesh/internal/ops/names"
 	"github.com/logmesh/logmesh/internal/ops/secret"
 )
 
@@ -105,7 +106,7 @@ func otherKeys(s logmesh.KeyStatus, want []string) (others []string) {
 	}
 	for _, m := range s.Members {
 		if differ(m.Keys) {
-			others = append(others, m.Peer.Short())
+			others = append(others, names.Beside(m.Peer.Short(), m.Name))
 		}
 	}
 	for _, r := range s.Replicas {

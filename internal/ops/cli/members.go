@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -14,9 +13,9 @@ import (
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/cli/show"
+	"github.com/logmesh/logmesh/internal/ops/names"
+	"github.com/logmesh/logmesh/status"
 )
-
-const peerHelp = `PEER is a peer id, a raft id, or the beginning or end of a peer id as shown in the table.`
 
 func (a *app) membersCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -28,7 +27,7 @@ is safe to repeat a command.
 
 ` + peerHelp,
 		Example: `  logmesh members
-  logmesh members remove 4CswRw
+  logmesh members remove till-7
   logmesh members promote 4Cs333 --instead 4Cs222
   logmesh members transfer 4Cs222
   logmesh members target 5`,
@@ -75,30 +74,6 @@ func (a *app) onMember(cmd *cobra.Command, do func(context.Context, *api.Client,
 	})
 }
 
-// isAmbiguous reports whether an error of find says that several members have the name.
-func isAmbiguous(err error) bool {
-	unknown, ok := errors.AsType[*logmesh.UnknownMemberError](err)
-	return ok && unknown.Ambiguous
-}
-
-// find returns the member with a name. An error lists the possible members.
-func find(all logmesh.Membership, name string) (logmesh.MemberStatus, error) {
-	m, err := all.Find(name)
-	unknown, ok := errors.AsType[*logmesh.UnknownMemberError](err)
-	if !ok {
-		return m, err
-	}
-	who := make([]string, len(unknown.Candidates))
-	for i, c := range unknown.Candidates {
-		who[i] = fmt.Sprintf("%s (%v)", c.Peer, c.Role)
-	}
-	hint := "members: "
-	if unknown.Ambiguous {
-		hint = "did you mean "
-	}
-	return m, hinted(err, "%s%s", hint, strings.Join(who, ", "))
-}
-
 func (a *app) membersRemove() *cobra.Command {
 	var keep bool
 	cmd := a.request(&cobra.Command{
@@ -116,48 +91,34 @@ member that may still return, or a replica. The invitation of a replica stays.
 		Example: "  logmesh members remove 4CswRw\n  logmesh members remove 12D3KooWAfBVdmphtMFPVq3GEpcg3QMiRbrwD9mpd6D6fc4CswRw --data node1",
 		Args:    exactArgs("PEER"), ValidArgsFunction: a.completeFromNode(memberCompletions),
 	}, func(ctx context.Context, c *api.Client, args []string) error {
-		all, err := c.Members(ctx)
-		if err != nil {
+		n, err := findNode(ctx, c, args[0])
+		switch {
+		case err != nil:
+			return err
+		case n.kind == formerMember:
+			return a.removeFormer(ctx, c, n.MemberStatus, keep)
+		case n.kind == status.RoleReplica:
+			return a.removeReplica(ctx, c, n.MemberStatus)
+		}
+		if _, err := c.Remove(ctx, n.RaftID, keep); err != nil {
 			return err
 		}
-		m, err := find(all, args[0])
-		if err != nil {
-			return a.removeFormer(ctx, c, args[0], keep, err)
-		}
-		if _, err := c.Remove(ctx, m.RaftID, keep); err != nil {
-			return err
-		}
-		a.say("removed %s, %v", m.Peer, m.Role)
+		a.say("removed %s, %v", label(n.MemberStatus), n.Role)
 		return nil
 	})
 	cmd.Flags().BoolVar(&keep, "keep-invitation", false, "other nodes can still come by the invitation by which the member came")
 	return cmd
 }
 
-// removeFormer ends the permission of a former member to return. If name means no such member, it removes a replica, or returns unknown.
-func (a *app) removeFormer(ctx context.Context, c *api.Client, name string, keepInvitation bool, unknown error) error {
-	access, err := c.Access(ctx)
-	if err != nil {
-		return unknown
-	}
-	all := logmesh.Membership{Members: access.Members} // the name must not fit a member, too
-	for _, r := range access.Removed {
-		all.Members = append(all.Members, logmesh.MemberStatus{Peer: r.Peer, Invitation: r.Invitation})
-	}
-	m, err := all.Find(name)
-	if isAmbiguous(err) {
-		return unknown
-	}
-	if err != nil {
-		return a.removeReplica(ctx, c, name, unknown)
-	}
+// removeFormer ends the permission of a former member to return.
+func (a *app) removeFormer(ctx context.Context, c *api.Client, m logmesh.MemberStatus, keepInvitation bool) error {
 	if keepInvitation && m.Invitation != "" {
-		return hinted(unknown, "it may return; without --keep-invitation, this command ends that, and the invitation %s", m.Invitation)
+		return hinted(fmt.Errorf("%s is not a member", label(m)), "it may return; without --keep-invitation, this command ends that, and the invitation %s", m.Invitation)
 	}
 	if _, err := c.ChangeAccess(ctx, "revoke", api.AccessRequest{Name: string(m.Peer)}); err != nil {
 		return err
 	}
-	a.say("removed %s, a former member", m.Peer)
+	a.say("removed %s, a former member", label(m))
 	return nil
 }
 
@@ -182,7 +143,7 @@ their number. The leader refuses observers, and members that are silent, catchin
 			}
 		}
 		_, err = c.Promote(ctx, m.RaftID, out.RaftID)
-		return fmt.Sprintf("%s is a voter", m.Peer), err
+		return fmt.Sprintf("%s is a voter", label(m)), err
 	})
 	cmd.Flags().StringVar(&instead, "instead", "", "the `voter` that becomes a standby")
 	return cmd
@@ -197,7 +158,7 @@ func (a *app) membersTransfer() *cobra.Command {
 		Example: "  logmesh members transfer 4Cs222",
 	}, func(ctx context.Context, c *api.Client, _ logmesh.Membership, m logmesh.MemberStatus) (string, error) {
 		_, err := c.Transfer(ctx, m.RaftID)
-		return fmt.Sprintf("%s leads", m.Peer), err
+		return fmt.Sprintf("%s leads", label(m)), err
 	})
 }
 
@@ -266,7 +227,7 @@ the table say why hole punching failed, and for which peers this node relays.`,
 		if err != nil {
 			return err
 		}
-		lines := a.peerLines(show.MarkRelays(peers, st.Reach), st.Unreachable)
+		lines := a.peerLines(show.MarkRelays(peers, st.Reach), st.Unreachable, names.In(&st))
 		if st.Feed != nil && st.Feed.Children > 0 {
 			if len(peers) == 0 {
 				lines = lines[1:] // it says that nobody is connected
@@ -280,7 +241,7 @@ the table say why hole punching failed, and for which peers this node relays.`,
 
 // peerLines returns the table of the connected peers, the remarks on their paths, and a line for each peer that is
 // not reached.
-func (a *app) peerLines(peers []logmesh.PeerStatus, unreachable []logmesh.UnreachablePeer) []string {
+func (a *app) peerLines(peers []logmesh.PeerStatus, unreachable []logmesh.UnreachablePeer, who names.Labels) []string {
 	bonded := 0
 	for _, p := range peers {
 		if p.Bonded {
@@ -294,11 +255,11 @@ func (a *app) peerLines(peers []logmesh.PeerStatus, unreachable []logmesh.Unreac
 	for _, p := range peers {
 		silent := slices.ContainsFunc(unreachable, func(u logmesh.UnreachablePeer) bool { return u.Peer == p.Peer })
 		if remark := show.PathRemark(p); remark != "" && !silent {
-			lines = append(lines, show.Clean(fmt.Sprintf("%s is reached %s; %s", p.Peer.Short(), reachedHow(p), remark)))
+			lines = append(lines, show.Clean(fmt.Sprintf("%s is reached %s; %s", who.Short(p.Peer), reachedHow(p), remark)))
 		}
 	}
 	for _, u := range unreachable {
-		lines = append(lines, show.Clean(fmt.Sprintf("%s is not reached: %s", u.Peer.Short(), u.Reason)))
+		lines = append(lines, show.Clean(fmt.Sprintf("%s is not reached: %s", who.Short(u.Peer), u.Reason)))
 	}
 	return lines
 }

@@ -20,7 +20,7 @@ func TestPeersShowPaths(t *testing.T) {
 		{Peer: "office", Transport: "relay", Addr: testCircuit, Relay: "server", PunchError: "no \x1b[2Janswer"},
 	}
 	a := &app{out: &strings.Builder{}}
-	text := strings.Join(a.peerLines(peers, nil), "\n")
+	text := strings.Join(a.peerLines(peers, nil, nameless), "\n")
 	for _, line := range []string{
 		`server .* tcp +direct `, `cone .* quic-v1 +direct, punched `, `office .* relay +through server .* relay server at /ip4/192.0.2.1/tcp/4001$`,
 		`server is reached directly; this node relays 2 connections for it$`,
@@ -29,7 +29,7 @@ func TestPeersShowPaths(t *testing.T) {
 		require.Regexp(t, "(?m)^"+line, text)
 	}
 	require.NotContains(t, text, "\x1b")
-	require.NotContains(t, a.peerLines(peers[:1], nil)[0], "PATH")
+	require.NotContains(t, a.peerLines(peers[:1], nil, nameless)[0], "PATH")
 }
 
 // status never shows the address of a relay as that of a member.
@@ -63,7 +63,7 @@ func TestPeersShowRelaysAndSilence(t *testing.T) {
 	peers := []logmesh.PeerStatus{{Peer: "server", Role: "none"}, {Peer: "guest", Role: "none", Circuits: 1}}
 	own := []logmesh.OwnAddress{{Addr: testCircuit}}
 	a := &app{out: &strings.Builder{}}
-	text := strings.Join(a.peerLines(show.MarkRelays(peers, own), []logmesh.UnreachablePeer{{Peer: "guest", Reason: "silent"}}), "\n")
+	text := strings.Join(a.peerLines(show.MarkRelays(peers, own), []logmesh.UnreachablePeer{{Peer: "guest", Reason: "silent"}}, nameless), "\n")
 	require.Regexp(t, `(?m)^server +relay .*\nguest +none `, text)
 	require.Contains(t, text, "guest is not reached")
 	require.NotContains(t, text, "guest is reached")
@@ -86,3 +86,5 @@ func TestStatusShowsLostRelays(t *testing.T) {
 	require.NotContains(t, text(down, logmesh.MemberStatus{Peer: "office"}), "unreached")
 	require.NotContains(t, text(down, logmesh.MemberStatus{Peer: "server"}, logmesh.MemberStatus{Addrs: []string{testCircuit}}), "unreached")
 }
+
+func nameless(logmesh.PeerID) string { return "" }

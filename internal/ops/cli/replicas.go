@@ -23,8 +23,8 @@ func (a *app) replicasCommand() *cobra.Command {
 		Use:   "replicas [PEER]",
 		Short: "Show the replicas of the group",
 		Long: `Show how many replicas the group has, their lag and their versions, and then the slowest ones. Stale replicas
-come first. A restricted group also knows the replicas that are absent. PEER is the beginning or end of a peer id, and
-limits the list.
+come first. A restricted group also knows the replicas that are absent. PEER is a name, or the beginning or end of a peer
+id, and limits the list.
 
 The node asks each server. A replica reports with each request to its parent, so an idle one's line can be 30 s old.
 BEHIND is how many entries it lacked then. --json has all replicas.`,
@@ -60,40 +60,11 @@ BEHIND is how many entries it lacked then. --json has all replicas.`,
 	return a.jsonFlag(cmd, "print JSON")
 }
 
-// oneReplica returns the only replica among those that have a name.
-func oneReplica(named []logmesh.ReplicaStatus, name string) (codec.PeerID, error) {
-	if len(named) == 1 && name != "" {
-		return named[0].Peer, nil
-	}
-	if len(named) == 0 || name == "" {
-		return "", fmt.Errorf("no replica is called %q", name)
-	}
-	return "", hinted(fmt.Errorf("several replicas are called %q", name), "give more of the peer id, for example %s or %s", named[0].Peer, named[1].Peer)
-}
-
-// findReplica returns the replica with a name. unknown is the error of the search among the members. findReplica returns it
-// if the name fits members, or no replica.
-func findReplica(ctx context.Context, c *api.Client, name string, unknown error) (codec.PeerID, error) {
-	if isAmbiguous(unknown) {
-		return "", unknown
-	}
-	r, err := c.Replicas(ctx, name, 2)
-	if err != nil || len(r.List) == 0 { // an older node knows no replicas
-		return "", unknown
-	}
-	return oneReplica(r.List, name)
-}
-
-// removeReplica removes the replica with a name. See findReplica for unknown.
-func (a *app) removeReplica(ctx context.Context, c *api.Client, name string, unknown error) error {
-	peer, err := findReplica(ctx, c, name, unknown)
-	if err != nil {
+func (a *app) removeReplica(ctx context.Context, c *api.Client, r logmesh.MemberStatus) error {
+	if err := c.RemoveReplica(ctx, r.Peer); err != nil {
 		return err
 	}
-	if err := c.RemoveReplica(ctx, peer); err != nil {
-		return err
-	}
-	a.say("removed %s, a replica; its invitation still admits other nodes until `logmesh access revoke` ends it", peer)
+	a.say("removed %s, a replica; its invitation still admits other nodes until `logmesh access revoke` ends it", label(r))
 	return nil
 }
 
@@ -116,7 +87,7 @@ name those with --except. Replicas that the backup lacks need a ticket.`,
 		}
 		var out []codec.PeerID
 		for _, name := range except {
-			peer, err := oneReplica(api.Named(slices.Clone(former.List), name), name)
+			peer, err := oneReplica(former.List, name)
 			if err != nil {
 				return fmt.Errorf("--except: %w", err)
 			}
@@ -140,7 +111,7 @@ name those with --except. Replicas that the backup lacks need a ticket.`,
 		}
 		return err
 	})
-	cmd.Flags().StringArrayVar(&except, "except", nil, "`peer` id of a replica that stays out, or its beginning or end; can be repeated")
+	cmd.Flags().StringArrayVar(&except, "except", nil, "`peer` that stays out: a replica's name, or the beginning or end of its id; can be repeated")
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "only list the replicas")
 	return a.jsonFlag(cmd, "print JSON")
 }

@@ -334,6 +334,9 @@ func (a *app) announce(p plan, node *logmesh.Node, group *logmesh.Group, apiAddr
 	line := func(format string, args ...any) { lines = append(lines, secret.Redact(fmt.Sprintf(format, args...))) }
 	line("logmesh %s", readBuildInfo().Version)
 	line("  node       %s", node.ID())
+	if name := group.Status().Name; name != "" {
+		line("  name       %s", name)
+	}
 	line("  group      %s in network %s", codec.Printable(t.Group), codec.Printable(t.Network)) // they may come from a ticket
 	for i, addr := range file.Addrs[:min(len(file.Addrs), shownAddrs)] {
 		line("  %-9s  %s", []string{"addresses", ""}[min(i, 1)], addr)

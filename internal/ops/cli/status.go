@@ -20,6 +20,7 @@ import (
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/cli/show"
 	"github.com/logmesh/logmesh/internal/ops/cli/top"
+	"github.com/logmesh/logmesh/internal/ops/names"
 	"github.com/logmesh/logmesh/status"
 )
 
@@ -171,7 +172,8 @@ func screen(st logmesh.Status) string {
 	add := func(name, format string, args ...any) {
 		lines = append(lines, cut(fmt.Sprintf("%-10s", name)+fmt.Sprintf(format, args...)))
 	}
-	add("node", "%s  %s", st.Peer, st.Role)
+	who := names.In(&st)
+	add("node", "%s  %s", fitName(st.Peer, st.Name, st.Role), st.Role)
 	add("group", "%s in %s  %s  log %s", st.Group, st.Network, st.Machine, st.Log.Short())
 	if right := show.Right(show.Own(st)); right != "" {
 		add("right", "%s", right)
@@ -180,10 +182,11 @@ func screen(st logmesh.Status) string {
 		add([]string{"phase", ""}[i], "%s", line)
 	}
 	if st.Replica != nil {
-		add("leader", "%s", cmp.Or(string(st.Leader), "none known"))
+		add("leader", "%s", cmp.Or(fitName(st.Leader, who(st.Leader), ""), "none known"))
 		add("follows", "%s", strings.Join(show.Following(st), "  "))
 	} else {
-		add("leader", "%s  term %d", cmp.Or(string(st.Leader), "none known"), st.Term)
+		term := fmt.Sprint("term ", st.Term)
+		add("leader", "%s  %s", cmp.Or(fitName(st.Leader, who(st.Leader), term), "none known"), term)
 	}
 	if st.Feed != nil {
 		add("feeds", "%s", strings.Join(show.Feeding(st.Feed), "  "))
@@ -193,7 +196,7 @@ func screen(st logmesh.Status) string {
 		add("address", "%s", ownAddress(own, len(relays) > 0))
 	}
 	if len(relays) > 0 {
-		add("relays", "others reach this node through %s", codec.ShortPeers(relays))
+		add("relays", "others reach this node through %s", who.List(relays))
 	}
 	lines = append(lines, lostRelayLines(st)...)
 	if st.DHT != nil {
@@ -217,6 +220,15 @@ func screen(st logmesh.Status) string {
 	lines = append(lines, alertLines(st)...)
 	lines = append(lines, syncLines(st)...)
 	return strings.Join(append(lines, memberLines(st, screenLines-len(lines)-1)...), "\n") + "\n"
+}
+
+// fitName returns the id of a node with its name, for a line that goes on with rest. It takes the short id if the whole one leaves no room.
+func fitName(peer codec.PeerID, name, rest string) string {
+	room := screenColumns - 10 - len("  "+rest)
+	if whole := names.Beside(string(peer), name); name == "" || show.Width(whole) <= room {
+		return whole
+	}
+	return names.Beside(peer.Short(), show.Cut(name, room-len(peer.Short()+" ()")))
 }
 
 // cut limits a line to the width of the screen, and removes control characters,

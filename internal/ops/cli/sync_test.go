@@ -17,7 +17,7 @@ func TestSyncWatchOnATerminal(t *testing.T) {
 	bars := p.sees(`catch-up  █+░* +\d+\.\d %`)
 	require.Regexp(t, `\w{6}\*? +█*░* +\d+`, bars)
 	done := p.sees(`catch-up  done`)
-	require.Regexp(t, `BY +STATE +BLOCKS`, done)
+	require.Regexp(t, `BY +(NAME +)?STATE +BLOCKS`, done)
 	require.NotContains(t, done, "░")
 	p.ends(0)
 }

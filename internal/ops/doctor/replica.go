@@ -6,13 +6,14 @@ import (
 
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/internal/ops/addrs"
+	"github.com/logmesh/logmesh/internal/ops/names"
 )
 
 // replicas checks the parent of a replica, and what a server or a feeder needs for the replicas below it.
 func replicas(f *findings, st logmesh.Status) {
 	if r := st.Replica; r != nil {
 		if r.Parent != "" && !r.Stale {
-			f.ok("parent", "this replica follows …%s, with a lag of %v", r.Parent.Short(), st.Lag.Round(100*time.Millisecond))
+			f.ok("parent", "this replica follows …%s, with a lag of %v", names.In(&st).Short(r.Parent), st.Lag.Round(100*time.Millisecond))
 		}
 		if len(r.Excluded) > 0 {
 			f.warn("parent", "look at their disks with `logmesh log verify`, and at who runs them", "these parents sent wrong data, or withheld heads: %s", short(r.Excluded))

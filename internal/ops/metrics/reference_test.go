@@ -118,6 +118,7 @@ func TestDeclarations(t *testing.T) {
 
 // knownLabels have few values each. Streams and functions are those that the program itself uses.
 var knownLabels = []string{
+	"name", "right", // one value for each member
 	"group", "phase", "role", "alert", "peer", "outcome", "reason", "peer_class", "state", "actor",
 	"direction", "kind", "field", "topic", "path", "method", "code", "network", "version", "stream", "function",
 }

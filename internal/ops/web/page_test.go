@@ -169,6 +169,8 @@ func testHostileText(t *testing.T, b *webtest.Browser) {
 	require.Equal(t, attack, p.Text("#alerts .alert-text"))
 	require.Equal(t, attack, p.Text("#events li code"))
 	require.Equal(t, attack, p.Text("#mesh th"))
+	require.Equal(t, attack, p.Text("#members .node-name bdi"))
+	require.Contains(t, p.Text("#who-node"), "(\u2068"+attack+"\u2069)")
 	require.Equal(t, "12 received, 1 missed", p.Text("#mesh td:last-child"))
 	require.False(t, webtest.Eval[bool](p, "'hit' in window"), "an attack ran")
 	require.Equal(t, 3, p.Count("script"), "the page's own")

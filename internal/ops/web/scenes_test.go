@@ -179,6 +179,7 @@ func hostile() api.Picture {
 	p.Status.Alerts = []logmesh.Alert{{ID: bad, Text: bad, Since: noon}}
 	p.Status.Members[0].Peer, p.Status.Leader = bad, bad
 	p.Status.Members[1].State = bad
+	p.Status.Name, p.Status.Members[0].Name, p.Sync.Peers[1].Name = bad, bad, bad
 	p.Peers[1].Addr, p.Peers[1].Transport, p.Peers[1].Direction, p.Peers[1].Version = bad, bad, bad, bad
 	p.Peers[2].Relay, p.Peers[2].PunchError = bad, bad
 	p.Sync.Peers[2].State, p.Sync.Peers[2].Error = bad, bad

@@ -28,11 +28,11 @@ func Access(a logmesh.Access) *Table {
 	}
 	for _, m := range a.Members {
 		if a.Restricted {
-			t.Add(m.Role.String(), m.Peer.Short(), m.Right.String(), moment(m.Ends), m.Invitation, "", link(m))
+			t.Add(m.Role.String(), Node(m.Peer, m.Name), m.Right.String(), moment(m.Ends), m.Invitation, "", link(m))
 		}
 	}
 	for _, r := range a.Removed {
-		t.Add("removed", r.Peer.Short(), r.Right.String(), moment(r.Until), r.Invitation, "", "may return")
+		t.Add("removed", Node(r.Peer, r.Name), r.Right.String(), moment(r.Until), r.Invitation, "", "may return")
 	}
 	for _, i := range a.Invitations {
 		of := Count(max(i.Nodes, 0))
@@ -86,11 +86,11 @@ func Keys(s logmesh.KeyStatus) *Table {
 	for _, m := range s.Members {
 		switch {
 		case !m.Connected:
-			t.Add(m.Peer.Short(), "away: not known")
+			t.Add(Node(m.Peer, m.Name), "away: not known")
 		case m.Older:
-			t.Add(m.Peer.Short(), "one key, not known which")
+			t.Add(Node(m.Peer, m.Name), "one key, not known which")
 		default:
-			t.Add(m.Peer.Short(), strings.Join(m.Keys, ", "))
+			t.Add(Node(m.Peer, m.Name), strings.Join(m.Keys, ", "))
 		}
 	}
 	for _, r := range s.Replicas {

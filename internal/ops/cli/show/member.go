@@ -5,14 +5,37 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/charmbracelet/x/ansi"
+
 	"github.com/logmesh/logmesh"
+	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/ops/addrs"
+	"github.com/logmesh/logmesh/internal/ops/names"
 	"github.com/logmesh/logmesh/status"
 )
+
+// nameColumn follows the column with the short ids. A narrow table drops it last.
+var nameColumn = Column{Head: "NAME", Drop: 1}
+
+// nameWidth limits a name in a table, so that one node cannot displace the columns of all.
+const nameWidth = 32
+
+// Name returns a node's name for a table or a line. A long one loses its middle, because names of hosts and pods differ at either end.
+func Name(name string) string {
+	name = Clean(name)
+	if over := Width(name) - nameWidth; over > 0 {
+		return Cut(name, nameWidth/2) + ansi.TruncateLeft(name, over+nameWidth/2, "")
+	}
+	return name
+}
+
+// Node returns the short id of a node with its name.
+func Node(peer codec.PeerID, name string) string { return names.Beside(peer.Short(), Name(name)) }
 
 var memberColumns = []Column{
 	{Head: " "},
 	{Head: "MEMBER"},
+	nameColumn,
 	{Head: "ROLE"},
 	{Head: "PRIORITY", Drop: 1},
 	{Head: "RIGHT", Drop: 1},
@@ -34,7 +57,7 @@ func Members(members []logmesh.MemberStatus) *Table {
 		if m.Right != 0 { // the group is restricted
 			right = m.Right.String()
 		}
-		t.Add(mark(m), m.Peer.Short(), m.Role.String(), Priority(m), right, link(m), Applied(m), lag(m), entryRate(m), RTT(m.RTT), m.State, addr(m.Addrs))
+		t.Add(mark(m), m.Peer.Short(), Name(m.Name), m.Role.String(), Priority(m), right, link(m), Applied(m), lag(m), entryRate(m), RTT(m.RTT), m.State, addr(m.Addrs))
 	}
 	return t
 }
@@ -138,6 +161,7 @@ func addr(all []string) string {
 
 var peerColumns = []Column{
 	{Head: "PEER"},
+	nameColumn,
 	{Head: "ROLE"},
 	{Head: "BOND"},
 	{Head: "VIA"},
@@ -160,7 +184,7 @@ func Peers(peers []logmesh.PeerStatus) *Table {
 		if routers {
 			path = Path(p)
 		}
-		t.Add(p.Peer.Short(), p.Role, bond(p), p.Transport, path, p.Direction, RTT(p.RTT), Rate(p.InPerSec), Rate(p.OutPerSec), p.Version, Address(p.Addr))
+		t.Add(p.Peer.Short(), Name(p.Name), p.Role, bond(p), p.Transport, path, p.Direction, RTT(p.RTT), Rate(p.InPerSec), Rate(p.OutPerSec), p.Version, Address(p.Addr))
 	}
 	return t
 }

@@ -20,7 +20,7 @@ func Following(st logmesh.Status) []string {
 	r := st.Replica
 	parts := []string{"no parent", "lag " + Unknown}
 	if r.Parent != "" {
-		parts[0] = "parent " + r.Parent.Short()
+		parts[0] = "parent " + Node(r.Parent, r.ParentName)
 	}
 	if r.Heads > 0 {
 		parts[1] = "lag " + Took(st.Lag)
@@ -69,6 +69,7 @@ func Fleet(r logmesh.Replicas) []string {
 
 var replicaColumns = []Column{
 	{Head: "REPLICA"},
+	nameColumn,
 	{Head: "STATE"},
 	{Head: "LAG", Right: true},
 	{Head: "APPLIED", Right: true, Drop: 5},
@@ -87,7 +88,7 @@ func Replicas(all logmesh.Replicas) *Table {
 	for _, r := range all.List {
 		right := Right(logmesh.MemberStatus{Right: r.Right, Ends: r.Ends})
 		if r.Parent == "" {
-			t.Add(r.Peer.Short(), "absent", None, None, None, None, "", right, r.Invitation)
+			t.Add(r.Peer.Short(), Name(r.Name), "absent", None, None, None, None, "", right, r.Invitation)
 			continue
 		}
 		state, feed := "current", ""
@@ -97,7 +98,7 @@ func Replicas(all logmesh.Replicas) *Table {
 		if r.Feed > 0 {
 			feed = Count(r.Feed)
 		}
-		t.Add(r.Peer.Short(), state, Took(r.Lag), Count(r.Applied), Count(all.Committed-min(r.Applied, all.Committed)), r.Parent.Short(),
+		t.Add(r.Peer.Short(), Name(r.Name), state, Took(r.Lag), Count(r.Applied), Count(all.Committed-min(r.Applied, all.Committed)), Node(r.Parent, r.ParentName),
 			feed, right, r.Invitation, strings.Join(r.Keys, ","), r.Version)
 	}
 	return t
@@ -105,9 +106,9 @@ func Replicas(all logmesh.Replicas) *Table {
 
 // FormerReplicas returns the table of replicas whose admission has ended.
 func FormerReplicas(list []logmesh.ReplicaStatus) *Table {
-	t := &Table{Columns: []Column{{Head: "REPLICA"}, {Head: "RIGHT"}, {Head: "ENDS", Drop: 1}, {Head: "CAME BY"}}}
+	t := &Table{Columns: []Column{{Head: "REPLICA"}, nameColumn, {Head: "RIGHT"}, {Head: "ENDS", Drop: 1}, {Head: "CAME BY"}}}
 	for _, r := range list {
-		t.Add(string(r.Peer), r.Right.String(), moment(r.Ends), r.Invitation)
+		t.Add(string(r.Peer), Name(r.Name), r.Right.String(), moment(r.Ends), r.Invitation)
 	}
 	return t
 }

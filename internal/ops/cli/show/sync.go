@@ -13,6 +13,7 @@ import (
 
 var giverColumns = []Column{
 	{Head: "BY"},
+	nameColumn,
 	{Head: "STATE"},
 	{Head: "BLOCKS", Right: true},
 	{Head: "SIZE", Right: true, Drop: 4},
@@ -30,7 +31,7 @@ func Givers(y logmesh.SyncStatus) *Table {
 	t := &Table{Columns: giverColumns}
 	total := deliveredBytes(y)
 	for i, p := range y.Peers {
-		t.Add(Giver(p), p.State, Count(p.Blocks), Size(p.Bytes), Share(p.Bytes, total),
+		t.Add(Giver(p), Name(p.Name), p.State, Count(p.Blocks), Size(p.Bytes), Share(p.Bytes, total),
 			Rate(p.PerSec), RTT(p.RTT), timeLeft(y, i), Count(p.Rests), p.Error)
 	}
 	return t

@@ -11,8 +11,10 @@ import (
 	"github.com/logmesh/logmesh"
 	"github.com/logmesh/logmesh/codec"
 	"github.com/logmesh/logmesh/internal/ops/addrs"
+	"github.com/logmesh/logmesh/internal/ops/alerts"
 	"github.com/logmesh/logmesh/internal/ops/api"
 	"github.com/logmesh/logmesh/internal/ops/cli/show"
+	"github.com/logmesh/logmesh/internal/ops/names"
 )
 
 // alertPanel shows the alerts, one in a line. If the node is not online, its present
@@ -164,7 +166,7 @@ func (c canvas) memberPanel() panel {
 	at := slices.IndexFunc(members, func(m logmesh.MemberStatus) bool { return m.Peer == c.Chosen })
 	t := show.Members(members)
 	style := func(i int) lipgloss.Style {
-		if !members[i].Connected && !members[i].Self && !members[i].Distant {
+		if !members[i].Connected && !members[i].Self && !members[i].Distant && !alerts.MayBeAway(members[i]) {
 			return alarm
 		}
 		return unstyled
@@ -192,7 +194,7 @@ func (c canvas) detailPanel() panel {
 	if c.Chosen == "" {
 		return panel{}
 	}
-	head := c.paint(strong, "LOOKING AT ") + show.Clean(string(c.Chosen))
+	head := c.paint(strong, "LOOKING AT ") + show.Clean(names.In(&c.Picture.Status).Full(c.Chosen))
 	lines := slices.Concat([]string{head}, c.asMember(), c.asGiver(), c.asLink())
 	if len(lines) == 1 {
 		lines = append(lines, "  it is gone")

@@ -9,6 +9,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"github.com/logmesh/logmesh/internal/ops/cli/show"
+	"github.com/logmesh/logmesh/internal/ops/names"
 )
 
 // canvas draws one scene.
@@ -130,7 +131,7 @@ func (c canvas) nodeLine() string {
 	st := c.Picture.Status
 	leader := "no leader"
 	if st.Leader != "" {
-		leader = "leader " + st.Leader.Short()
+		leader = "leader " + show.Node(st.Leader, names.In(&st)(st.Leader))
 	}
 	if st.Leader != "" && st.Leader == st.Peer {
 		leader = "leads"
@@ -141,6 +142,9 @@ func (c canvas) nodeLine() string {
 	role := st.Role
 	if own := show.Own(st); own.Right != 0 { // the group is restricted
 		role += ", may " + own.Right.String()
+	}
+	if st.Name != "" {
+		role = show.Name(st.Name) + ", " + role
 	}
 	return c.parts("node "+st.Peer.Short()+" ("+role+")", leader,
 		c.paint(caution, show.Clean(c.Notice)), "at "+show.Clean(c.Addr), show.Clean(st.Machine))

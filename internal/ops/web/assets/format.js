@@ -70,6 +70,16 @@ export function short(peer) {
   return peer ? '…' + String(peer).slice(-6) : nothing;
 }
 
+/** named is a peer's short id with its name. The marks keep a name that runs from right to left from moving the text around it. */
+export function named(peer, name) {
+  return name ? `${short(peer)} (\u2068${name}\u2069)` : short(peer);
+}
+
+/** nameOf is the name of a member, or an empty string. */
+export function nameOf(status, peer) {
+  return status.members.find((m) => m.peer === peer)?.name ?? '';
+}
+
 /** time is the hour of an RFC 3339 time, here, with the zone. */
 export function time(text) {
   const t = new Date(text);

@@ -1,7 +1,7 @@
 // The members on a circle, and this node's links to them with their round trips.
 
 import { list, svg, text, attr } from './dom.js';
-import { byteRate, roundTrip, short } from './format.js';
+import { byteRate, named, roundTrip, short } from './format.js';
 import { hue, letter } from './identity.js';
 
 const wide = 380;
@@ -47,7 +47,7 @@ export class Links {
     const one = (p) => {
       const link = links.get(p.peer);
       const how = p.self ? 'this node' : link || p.connected ? `round trip ${roundTrip(link?.rtt_ns ?? p.rtt_ns)}` : p.distant ? 'no link needed' : 'not connected';
-      return `${letter(p.peer)} ${short(p.peer)}${p.leader ? ', leader' : ''}: ${how}${link?.relay ? `, through the relay ${short(link.relay)}` : ''}`;
+      return `${letter(p.peer)} ${named(p.peer, p.name)}${p.leader ? ', leader' : ''}: ${how}${link?.relay ? `, through the relay ${short(link.relay)}` : ''}`;
     };
     return `Members and links. ${places.map(one).join('; ')}`;
   }

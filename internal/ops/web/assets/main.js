@@ -4,7 +4,7 @@ import { BlockMap } from './blockmap.js';
 import { Chart } from './charts.js';
 import { $, attr, el, figures, list, text } from './dom.js';
 import { Events } from './events.js';
-import { byteRate, bytes, count, duration, nothing, percent, rate, short, since } from './format.js';
+import { byteRate, bytes, count, duration, named, nameOf, nothing, percent, rate, short, since } from './format.js';
 import * as help from './help.js';
 import { meet } from './identity.js';
 import { Links } from './links.js';
@@ -64,9 +64,9 @@ function showHero({ status, sync }) {
   const mine = replica ?? status.members.find((m) => m.self);
   figures($('figures'), [
     ['Role', status.role, mine?.right ? `may ${mine.right}` : ''],
-    ['Leader', status.leader ? (status.leader === status.peer ? 'this node' : short(status.leader)) : status.term > 0 ? 'none' : nothing, ''],
+    ['Leader', status.leader ? (status.leader === status.peer ? 'this node' : short(status.leader)) : status.term > 0 ? 'none' : nothing, nameOf(status, status.leader)],
     ...(replica ? [
-      ['Parent', replica.parent ? short(replica.parent) : 'none', ''],
+      ['Parent', replica.parent ? short(replica.parent) : 'none', replica.parent_name ?? ''],
       ['Lag', replica.heads > 0 ? duration(status.lag_ns ?? 0) : nothing, `stale above ${duration(replica.max_lag_ns)}`],
     ] : [['Term', status.term > 0 ? count(status.term) : nothing, '']]),
     ['Committed', count(status.committed), rate(status.commit_per_s ?? NaN)],
@@ -185,10 +185,10 @@ function show() {
   const now = Date.now();
   const { status } = picture;
   meet(picture.sync?.peers.map((p) => p.peer) ?? []);
-  text($('who-node'), short(status.peer));
+  text($('who-node'), named(status.peer, status.name));
   attr($('who-node'), 'title', status.peer);
   text($('who-group'), `${status.group} in ${status.network}, ${status.machine}`);
-  document.title = `${stateOf(status)[1]} – ${short(status.peer)} – logmesh`;
+  document.title = `${stateOf(status)[1]} – ${named(status.peer, status.name)} – logmesh`;
   text($('foot'), `log ${String(status.log).slice(0, 12)}, raft id ${status.raft_id}`);
   showHero(picture);
   showAlerts(status.alerts ?? [], now);

@@ -1,7 +1,7 @@
 // The replicas of the group: their counts, and the slowest ones.
 
 import { $, attr, el, figures, list, text } from './dom.js';
-import { count, duration, nothing, short } from './format.js';
+import { count, duration, named, nothing, short } from './format.js';
 import { get } from './stream.js';
 
 const shown = 10;
@@ -52,13 +52,13 @@ function show(all, note) {
     el('td', { class: 'n' }), el('td', { class: 'n' }), el('td', { class: 'mono' }), el('td'), el('td')),
   (row, r) => {
     const [who, state, lag, behind, parent, invitation, version] = row.children;
-    text(who, short(r.peer));
+    text(who, named(r.peer, r.name));
     attr(who, 'title', r.peer);
     text(state.firstChild, !r.parent ? 'absent' : r.stale ? 'stale' : 'current');
     attr(state.firstChild, 'data-state', !r.parent ? 'distant' : r.stale ? 'cut' : 'connected');
     text(lag, r.parent ? duration(r.lag_ns) : nothing);
     text(behind, r.parent ? count(Math.max(0, all.committed - r.applied)) : nothing);
-    text(parent, r.parent ? short(r.parent) : nothing);
+    text(parent, r.parent ? named(r.parent, r.parent_name) : nothing);
     text(invitation, r.invitation || nothing);
     text(version, r.version || nothing);
   });

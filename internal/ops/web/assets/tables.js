@@ -7,15 +7,18 @@ import { badge, hue, letter, setBadge } from './identity.js';
 const cell = (cls) => el('td', cls ? { class: cls } : null);
 
 function peerCell() {
-  return el('th', { scope: 'row' }, badge(''), el('span', { class: 'mono' }), el('span', { class: 'tag' }));
+  return el('th', { scope: 'row' }, badge(''), el('span', { class: 'mono' }), el('span', { class: 'tag' }), el('small', { class: 'node-name' }, el('bdi')));
 }
 
-function setPeer(th, peer, tag) {
-  const [mark, name, note] = th.children;
+function setPeer(th, { peer, name }, tag) {
+  const [mark, id, note, label] = th.children;
   setBadge(mark, peer);
   attr(mark, 'title', letter(peer));
-  text(name, short(peer));
-  attr(name, 'title', peer);
+  text(id, short(peer));
+  attr(id, 'title', peer);
+  text(label.firstChild, name ?? '');
+  attr(label, 'title', name ?? '');
+  label.hidden = !name;
   text(note, tag);
   note.hidden = tag === '';
 }
@@ -29,7 +32,7 @@ export function givers(tbody, sync) {
     cell('n'), cell('n'), cell('n'), cell('n'), el('td', null, el('span', { class: 'state' }), el('small')), cell('n')),
   (row, p) => {
     const [who, share, blocks, data, speed, rtt, state, left] = row.children;
-    setPeer(who, p.peer, p.leader ? '★ leader' : '');
+    setPeer(who, p, p.leader ? '★ leader' : '');
     const [track, part] = share.firstChild.children;
     attr(track.firstChild, 'data-hue', hue(p.peer));
     track.firstChild.style.width = `${most > 0 ? (100 * p.bytes) / most : 0}%`;
@@ -66,7 +69,7 @@ export function members(tbody, all, links) {
     el('td', null, el('span'), el('small')), el('td', { class: 'may' }, el('span'), el('small')), cell('n'), cell('n'), cell('n'), el('td', { class: 'how' }, el('span', { class: 'state' }), el('small'), el('small', { class: 'why' }))),
   (row, m) => {
     const [who, role, right, trails, applies, rtt, how] = row.children;
-    setPeer(who, m.peer, m.self ? 'this node' : '');
+    setPeer(who, m, m.self ? 'this node' : '');
     text(role.firstChild, m.leader ? '★ leader' : m.role);
     text(role.lastChild, [m.priority && `${m.priority} priority`, m.state !== 'replicate' && m.state].filter(Boolean).join(', '));
     right.hidden = !m.right;

@@ -1,6 +1,6 @@
 // What a node's state is called on the page.
 
-import { count, short } from './format.js';
+import { count, named, nameOf } from './format.js';
 
 /** stateOf is the phase as the page shows it: one key for the style, and words. */
 export function stateOf(status) {
@@ -8,7 +8,7 @@ export function stateOf(status) {
   if (status.replica?.loaded && status.replica.stale && !status.sync) return ['stale', 'stale', ['local reads go on', status.detail].filter(Boolean).join('; ')];
   if (status.phase === 'online' && status.no_quorum) {
     const q = status.no_quorum;
-    return ['no-quorum', 'no quorum', `${q.reachable} of ${q.voters} voters are reachable: writes and strong reads wait. Missing: ${(q.missing ?? []).map((p) => `…\u2060${short(p).slice(1)}`).join(', ')}`];
+    return ['no-quorum', 'no quorum', `${q.reachable} of ${q.voters} voters are reachable: writes and strong reads wait. Missing: ${(q.missing ?? []).map((p) => `…\u2060${named(p, nameOf(status, p)).slice(1)}`).join(', ')}`];
   }
   if (status.phase === 'online' && !status.leader) return ['no-leader', 'no leader', status.detail || 'writes and strong reads wait'];
   return [status.phase.replaceAll(' ', '-'), status.phase, status.detail ?? ''];
