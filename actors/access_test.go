@@ -50,6 +50,7 @@ func questions(x *mesh) []codec.Message {
 	voter, observer := x.members[1].cfg.Ledger.RaftID(), x.members[3].cfg.Ledger.RaftID()
 	return []codec.Message{
 		&codec.ReadIndex{}, &codec.Propose{Commands: [][]byte{codec.AppendCommand(nil, codec.Command{Payload: make([]byte, codec.OpenNonce)})}},
+		&codec.Invoke{Command: codec.AppendCommand(nil, codec.Command{Payload: make([]byte, codec.OpenNonce)})},
 		&codec.Remove{RaftID: observer}, &codec.Promote{RaftID: observer}, &codec.Transfer{RaftID: voter}, &codec.Retarget{Voters: 5},
 		&codec.SetRight{RaftID: observer, Right: codec.RightOperate}, &codec.Revoke{Invitation: "web"},
 	}
@@ -67,7 +68,7 @@ func TestMessagesNeedTheirRights(t *testing.T) {
 				needs[kind] = denied.Need
 			}
 		}
-		require.Len(t, needs, 11)
+		require.Len(t, needs, 12)
 		tried := map[codec.FrameType]bool{}
 		before, config := leader.Status(), leader.view().Config
 		for _, q := range questions(x) {

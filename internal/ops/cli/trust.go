@@ -59,7 +59,7 @@ nothing. The command replaces a rule with the same name, and its nodes stay. ` +
 	flags.StringVar(&rule.Issuer, "issuer", "", "the claim iss of the tokens. Without --keys, the `URL` at which the members find the keys")
 	flags.StringVar(&keysFile, "keys", "", "`file` with the issuer's public keys, as a JWK set or in PEM")
 	flags.StringVar(&rule.Audience, "audience", "", "`text` that the claim aud must have; take one that no other group or service has")
-	flags.StringArrayVar(&claims, "claim", nil, "`NAME=VALUE` that a token must have; can be repeated. A nested claim has a path, as in /kubernetes.io/namespace")
+	flags.StringArrayVar(&claims, "claim", nil, "a `text` NAME=VALUE: a claim that a token must have; can be repeated. A nested claim has a path, as in /kubernetes.io/namespace")
 	flags.StringVar(&rule.PeerClaim, "peer-claim", "", "`name` of a claim that must have the node's peer id")
 	rightFlag(cmd, &rule.Right, "what the nodes may do: read, write or operate")
 	flags.BoolVar(&rule.Replica, "replica", false, "the rule admits only replicas")
