@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/logmesh/logmesh/internal/engine/state"
 	"github.com/logmesh/logmesh/internal/engine/text"
 	"github.com/logmesh/logmesh/internal/ops/admission"
+	"github.com/logmesh/logmesh/internal/ops/names"
 	"github.com/logmesh/logmesh/machine"
 	"github.com/logmesh/logmesh/p2p"
 	"github.com/logmesh/logmesh/status"
@@ -73,7 +73,7 @@ const (
 )
 
 func (i Invitation) withDefaults() Invitation {
-	i.Name = cmp.Or(i.Name, strings.ToLower(rand.Text()[:8]))
+	i.Name = cmp.Or(i.Name, names.RandomInvitation())
 	i.Right = cmp.Or(i.Right, RightRead)
 	i.Nodes = cmp.Or(i.Nodes, 1)
 	i.Expires = cmp.Or(i.Expires, 24*time.Hour)

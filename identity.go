@@ -280,7 +280,7 @@ func (g *Group) ownName() string {
 	default:
 		invitation = g.names.Invited(cmp.Or(g.invitation(), &codec.Present{}).Invitation)
 	}
-	return names.First(g.node.cfg.Name, invitation, names.Host())
+	return names.First(g.node.cfg.Name, names.OfInvitation(invitation), names.Host())
 }
 
 // keepMembers makes the book keep the names of the members, also of those that have joined a moment ago.

@@ -188,9 +188,9 @@ table logmesh.kv. A scope limits HTTP clients only: members and replicas hold al
 	})
 	rightFlag(cmd, &q.Right, "what the clients may do: read, write or operate")
 	cmd.Flags().Var(&span{at: &q.For}, "for", "how long the token is valid (default: until it is revoked)")
-	cmd.Flags().StringArrayVar(&scope.Tables, "table", nil, "only this table, as `MACHINE.TABLE`; can be repeated")
+	cmd.Flags().StringArrayVar(&scope.Tables, "table", nil, "only the table with this `name`, as MACHINE.TABLE; can be repeated")
 	cmd.Flags().StringArrayVar(&prefixes, "prefix", nil, "only the rows of these tables whose key begins with this `text`")
-	cmd.Flags().StringArrayVar(&scope.Calls, "call", nil, "only this procedure, as `MACHINE.PROCEDURE`; can be repeated")
+	cmd.Flags().StringArrayVar(&scope.Calls, "call", nil, "only the procedure with this `name`, as MACHINE.PROCEDURE; can be repeated")
 	return parent(&cobra.Command{Use: "token", Short: "Tokens for HTTP clients"}, cmd)
 }
 

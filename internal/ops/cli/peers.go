@@ -73,10 +73,7 @@ func findNode(ctx context.Context, c *api.Client, text string) (candidate, error
 	for _, m := range all.Members {
 		nodes = append(nodes, candidate{m, m.Role.String()})
 	}
-	others, err := otherNodes(ctx, c, all, text)
-	if err != nil && unknown == nil && m.Name == text {
-		return candidate{}, hinted(fmt.Errorf("look for other nodes with the name %q: %w", text, err), "give the id of the member: %s", m.Peer)
-	}
+	others, silent, err := otherNodes(ctx, c, all, text)
 	for _, o := range others {
 		if !slices.ContainsFunc(nodes, func(n candidate) bool { return n.Peer == o.Peer }) { // a member may have been a replica
 			nodes = append(nodes, o)
@@ -84,6 +81,14 @@ func findNode(ctx context.Context, c *api.Client, text string) (candidate, error
 	}
 	found := names.Match(nodes, text, func(c candidate) (codec.PeerID, string) { return c.Peer, c.Name })
 	switch {
+	case len(found) == 1 && found[0].Name == text && !names.IsID(found[0].Peer, text):
+		if silent = slices.DeleteFunc(silent, func(p codec.PeerID) bool { return p == found[0].Peer }); len(silent) > 0 {
+			err = errors.Join(err, fmt.Errorf("%s did not list its replicas", codec.ShortPeers(silent)))
+		}
+		if err != nil {
+			return candidate{}, hinted(fmt.Errorf("look for other nodes with the name %q: %w", text, err), "give the id of the node: %s", found[0].Peer)
+		}
+		return found[0], nil
 	case len(found) == 1:
 		return found[0], nil
 	case unknown == nil && !slices.ContainsFunc(found, func(c candidate) bool { return c.Name == text }):
@@ -102,8 +107,9 @@ func ambiguous(text string, found []candidate) error {
 	return hinted(fmt.Errorf("%q means several nodes", text), "give the id of one: %s%s", listCandidates(found), more)
 }
 
-// otherNodes returns the former members, and some replicas that a text may mean. After an error, it returns those that it has got.
-func otherNodes(ctx context.Context, c *api.Client, all logmesh.Membership, text string) (nodes []candidate, err error) {
+// otherNodes returns the former members, and some replicas that a text may mean, and the servers that did not list theirs.
+// After an error, it returns those that it has got.
+func otherNodes(ctx context.Context, c *api.Client, all logmesh.Membership, text string) (nodes []candidate, silent []codec.PeerID, err error) {
 	if slices.ContainsFunc(all.Members, func(m logmesh.MemberStatus) bool { return m.Right != 0 }) { // the group is restricted
 		var access logmesh.Access
 		access, err = c.Access(ctx)
@@ -112,7 +118,7 @@ func otherNodes(ctx context.Context, c *api.Client, all logmesh.Membership, text
 		}
 	}
 	replicas, listErr := c.Replicas(ctx, text, shownCandidates+1) // an older node knows neither replicas nor names
-	return append(nodes, replicaCandidates(replicas.List)...), errors.Join(err, listErr)
+	return append(nodes, replicaCandidates(replicas.List)...), replicas.Silent, errors.Join(err, listErr)
 }
 
 func replicaCandidates(list []logmesh.ReplicaStatus) (nodes []candidate) {

@@ -88,7 +88,7 @@ func (b *Book) Shown(peer codec.PeerID, reported, invitation string) string {
 	}
 	name := cmp.Or(First(reported), b.bonded[peer], b.file.Nodes[peer])
 	if name == "" {
-		name = First(invitation)
+		name = OfInvitation(invitation)
 	}
 	if other, ok := b.ids[codec.PeerID(name).Short()]; ok && other != peer && IsID(other, name) {
 		return ""

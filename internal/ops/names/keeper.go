@@ -16,6 +16,7 @@ const (
 	refreshEvery = time.Hour       // between two questions for the same names
 	savePause    = 5 * time.Second // between two writes of a book. It grows by saveShare for each name
 	saveShare    = 2 * time.Millisecond
+	gatherWait   = 1500 * time.Millisecond // for one answer to Gather
 )
 
 // Network asks peers for names. It is implemented by *p2p.Group.
@@ -160,7 +161,9 @@ func Gather(ctx context.Context, book *Book, net Network, servers, nodes []codec
 	for _, server := range servers {
 		nodes = slices.DeleteFunc(slices.Clone(nodes), func(p codec.PeerID) bool { return !book.Has(p, "") })
 		for part := range slices.Chunk(nodes, codec.MaxNames) {
-			_, names, err := net.AskNames(ctx, server, part)
+			ask, cancel := context.WithTimeout(ctx, gatherWait)
+			_, names, err := net.AskNames(ask, server, part)
+			cancel()
 			if err != nil {
 				break
 			}

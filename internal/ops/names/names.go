@@ -9,6 +9,7 @@
 package names
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -52,6 +53,20 @@ func First(names ...string) string {
 		}
 	}
 	return ""
+}
+
+// random matches the results of RandomInvitation.
+var random = regexp.MustCompile(`^ticket-[a-z2-7]{8}$`)
+
+// RandomInvitation returns a name for an invitation that has none.
+func RandomInvitation() string { return "ticket-" + strings.ToLower(rand.Text()[:8]) }
+
+// OfInvitation returns the name that an invitation gives to its nodes. A random one gives none.
+func OfInvitation(name string) string {
+	if random.MatchString(name) {
+		return ""
+	}
+	return First(name)
 }
 
 // Host returns the name of the host, cut to the length of a name. It may be invalid.

@@ -206,3 +206,8 @@ func TestLogger(t *testing.T) {
 		require.Equal(t, i < 2, strings.HasSuffix(line, `peer_name="till 7"`), line)
 	}
 }
+
+func TestRandomInvitationGivesNoName(t *testing.T) {
+	require.Empty(t, OfInvitation(RandomInvitation()))
+	require.Equal(t, "reporter", OfInvitation("reporter"))
+}
