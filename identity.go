@@ -272,13 +272,13 @@ func (n *Node) openNames(group string) *names.Book {
 
 // ownName returns the name of this node in the group: see Config.Name.
 func (g *Group) ownName() string {
-	var invitation string
-	switch m, member := g.memberOf(g.node.id); {
-	case g.node.showsCredential(g.cfg): // all pods of a rule share its invitation
-	case member: // a server may hold a ticket by which it did not come
-		invitation = m.Grant.Invitation
-	default:
+	m, member := g.memberOf(g.node.id)
+	invitation := m.Grant.Invitation // a server may hold a ticket by which it did not come
+	if !member {
 		invitation = g.names.Invited(cmp.Or(g.invitation(), &codec.Present{}).Invitation)
+	}
+	if g.names.ByCredential(g.node.showsCredential(g.cfg)) { // all pods of a rule share its invitation
+		invitation = ""
 	}
 	return names.First(g.node.cfg.Name, names.OfInvitation(invitation), names.Host())
 }

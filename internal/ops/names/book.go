@@ -32,6 +32,7 @@ type Book struct {
 // file is the JSON of a book. Older programs do not read it.
 type file struct {
 	Invitation string                  `json:"invitation,omitempty"` // by which this node came
+	Credential bool                    `json:"credential,omitempty"` // it came by a credential
 	Nodes      map[codec.PeerID]string `json:"nodes"`                // members and admitted replicas; a name may be empty
 }
 
@@ -42,7 +43,7 @@ func Open(path string, self codec.PeerID) *Book {
 	b.ids[self.Short()] = self
 	var stored file
 	if data, err := os.ReadFile(path); err == nil && json.Unmarshal(data, &stored) == nil {
-		b.file.Invitation = stored.Invitation
+		b.file.Invitation, b.file.Credential = stored.Invitation, stored.Credential
 		for peer, name := range stored.Nodes {
 			b.keep(peer, First(name))
 		}
@@ -56,9 +57,19 @@ func (b *Book) Invited(invitation string) string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if invitation != "" && invitation != b.file.Invitation {
-		b.file.Invitation, b.dirty = invitation, true
+		b.file.Invitation, b.file.Credential, b.dirty = invitation, false, true
 	}
 	return b.file.Invitation
+}
+
+// ByCredential records that this node comes by a credential, if it shows one. It reports whether the node came so, and by no later invitation.
+func (b *Book) ByCredential(shows bool) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if shows && !b.file.Credential {
+		b.file.Invitation, b.file.Credential, b.dirty = "", true, true
+	}
+	return b.file.Credential
 }
 
 // SetOwn sets the name of this node.
