@@ -171,8 +171,12 @@ func TestLeafIsOffDuringAKeyChange(t *testing.T) {
 
 	change := func(path string, keys []byte) { require.NoError(t, os.WriteFile(path, keys, 0o600)) }
 	change(serverKeys, both)
-	out, exit := run(t, "key", "status", "--data", server.Dir, "--wait", serverKeys, "--timeout", "3s")
-	require.NotZero(t, exit, out)
+	waiter := newNode(t, "waiter")
+	waiting, err := waiter.Spawn("key", "status", "--data", server.Dir, "--wait", serverKeys)
+	require.NoError(t, err)
+	defer waiting.Kill() //nolint:errcheck // it may have ended
+	eventually(t, func() bool { return strings.Contains(waiter.Said(), "replica") }, "the command waits for the absent replica")
+	require.Contains(t, waiter.Said(), "waiting for")
 
 	leaf.start()
 	leaf.until("is current with the old key", online)

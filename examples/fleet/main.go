@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
@@ -36,7 +37,7 @@ var (
 	fleet  = machine.New("fleet")
 	config = collections.NewMap[string, string](fleet, "config")
 	audit  = collections.NewList[Audit](fleet, "audit")
-	health = collections.NewMap[logmesh.PeerID, Health](fleet, "health")
+	health = collections.NewMap[string, Health](fleet, "health")
 
 	set = machine.Define(fleet, "set", func(tx *machine.Tx, s Setting) (bool, error) {
 		config.Set(tx, s.Key, s.Value)
@@ -47,7 +48,7 @@ var (
 	// The key and the shop come from the leader, so a till cannot report for another one.
 	report = machine.Define(fleet, "report", func(tx *machine.Tx, paper int) (bool, error) {
 		c := tx.Caller()
-		health.SetFor(tx, c.Peer, Health{Shop: c.Invitation, Paper: paper}, time.Hour)
+		health.SetFor(tx, string(c.Peer)+"/"+c.Token, Health{Shop: c.Invitation, Paper: paper}, time.Hour)
 		return true, nil
 	}).Right(logmesh.RightRead)
 )
@@ -57,6 +58,7 @@ type nodes []*logmesh.Node
 
 // start starts a node, and waits for a condition.
 func (all *nodes) start(ctx context.Context, c logmesh.Config, gc logmesh.GroupConfig, until logmesh.Condition) (*logmesh.Group, error) {
+	c.Name, c.Logger = filepath.Base(c.Data), slog.New(slog.DiscardHandler)
 	node, err := logmesh.Open(ctx, c)
 	if err != nil {
 		return nil, err

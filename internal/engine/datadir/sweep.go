@@ -10,8 +10,9 @@ import (
 // Names of files that exist for a moment, with the numbers of os.CreateTemp. A process that is killed leaves
 // them behind. Short numbers, dates and Unix times may be copies that somebody made.
 var (
-	replacing = regexp.MustCompile(`^(node\.json\.[0-9]+|(group\.json|group\.key|group-[0-9a-f]+\.(keys|names)|given-keys|start\.json|listen)\.([0-9]{9}|1[0-4][0-9]{8}|[2-4][0-9]{9}))$`)
-	checking  = regexp.MustCompile(`^(\.logmesh-check-[0-9]+|doctor\.[0-9]{9,10})$`)
+	replacing = regexp.MustCompile(`^(node\.json\.[0-9]+|(group\.json|group\.key|group-[0-9a-f]+\.(keys|names)|given-keys|start\.json|listen)` +
+		`\.([0-9]{9}|1[0-4][0-9]{8}|[2-4][0-9]{9}))$`)
+	checking = regexp.MustCompile(`^(\.logmesh-check-[0-9]+|doctor\.[0-9]{9,10})$`)
 )
 
 // moment is longer than any process needs such a file.

@@ -50,7 +50,10 @@ func (c *cluster) cannotWrite(i int, missing ...codec.PeerID) {
 	c.t.Helper()
 	s := c.wait(i, "no quorum", func(s logmesh.Status) bool { return s.NoQuorum != nil && s.Leader == "" })
 	require.Equal(c.t, "no quorum: writes and strong reads wait", s.Detail)
-	require.Contains(c.t, texts(s.Alerts), s.NoQuorum.String())
+	require.Contains(c.t, texts(s.Alerts), "no quorum: 1 of 3 voters reachable (missing: ")
+	for _, peer := range missing {
+		require.Contains(c.t, texts(s.Alerts), peer.Short())
+	}
 	ctx, cancel := context.WithTimeout(c.t.Context(), 300*time.Millisecond)
 	defer cancel()
 	_, writeErr := put(ctx, c.group[i], "never", "x")

@@ -19,6 +19,7 @@ export async function see(status) {
     if (status.feed) show({ ...status.feed, connected: status.feed.replicas, absent: 0, list: [] }, 'below this feeder');
     return;
   }
+  if (status.role === 'none') return; // only members list the replicas
   if (asking || document.hidden || performance.now() - asked < (status.feed || !card.hidden ? every : seldom)) return;
   asking = true;
   try {
