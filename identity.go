@@ -186,7 +186,7 @@ func (n *Node) replaceKeys(group string, keys [][]byte) error {
 }
 
 // ShowCredential shows Config.Credential to the members in Config.Peers until one admits this node, and returns the group key.
-// Only a program that stores the key itself needs it: Join does the same for a node without the key. cfg is what Join will get.
+// Only a program that stores the key itself needs it: Join calls it for a node without the key. cfg is what Join will get.
 //
 // The error is a *RefusedError with the members' reason if they do not accept the credential, or admit nobody. While members or the
 // issuer are away, ShowCredential logs that and tries again, until ctx ends.
@@ -283,7 +283,7 @@ func (g *Group) ownName() string {
 	return names.First(g.node.cfg.Name, names.OfInvitation(invitation), names.Host())
 }
 
-// keepMembers makes the book keep the names of the members, also of those that have joined a moment ago.
+// keepMembers adds all current members to the book, so that it keeps their names.
 func (g *Group) keepMembers() {
 	_, config := g.member.Ledger.RaftApplied()
 	for _, m := range config.Members {

@@ -11,7 +11,7 @@ const (
 	MaxNames    = 512 // in one AskNames or Names
 )
 
-// The messages of /logmesh/1/names. A stream carries Open, one AskNames and its Names. Nothing proves a name.
+// The messages of /logmesh/1/names. A stream carries Open, one AskNames and its Names. Names are not verified.
 type (
 	// AskNames tells the sender's name, and asks for that of the receiver.
 	AskNames struct {

@@ -77,7 +77,7 @@ func TestFleet(t *testing.T) {
 		}
 		runs[i] = replicas[i].launch()
 	}
-	for _, n := range replicas { // requests to so many busy processes would take longer than their start
+	for _, n := range replicas { // polling the API of each busy replica would inflate the time
 		eventually(t, func() bool { return strings.Contains(n.Said(), "online as replica") }, "%s is current", n.Name())
 	}
 	took := time.Since(began)

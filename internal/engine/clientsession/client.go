@@ -48,7 +48,7 @@ type Scheduler interface {
 type Config struct {
 	// Propose sends a proposal to the leader. It calls done once, later.
 	Propose func(m *codec.Propose, done func(codec.Answer, error))
-	// Invoke is the same for the command of a reader.
+	// Invoke sends a reader's command to the leader. It calls done once, later.
 	Invoke func(m *codec.Invoke, done func(codec.Answer, error))
 	// Overlap returns how many proposals may be in flight, from 1 to MaxOverlap.
 	Overlap func() int

@@ -85,7 +85,7 @@ func (s *Server) readmit(r *http.Request, body []byte) (any, error) {
 	return Readmitted{count}, err
 }
 
-// Replicas returns the counts of all replicas, and at most limit of those that Named returns for name.
+// Replicas returns the counts of all replicas, and lists at most limit replicas that match name: see Named.
 func (c *Client) Replicas(ctx context.Context, name string, limit int) (logmesh.Replicas, error) {
 	query := url.Values{"limit": {strconv.Itoa(limit)}}
 	if name != "" {
